@@ -4,7 +4,6 @@ VENV := .venv
 BIN := $(VENV)/bin
 RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
-CI_TEST_TIMEOUT ?= 60
 
 .PHONY: up down install test test-pythons test-compiled wheels test-slow test-examples test-clients test-envtest test-kr8s test-kubespawner test-starts test-e2e test-cri test-csi test-operators test-postgres test-week test-tools test-charts conformance conformance-gateway check format explore-actors simulate-actors kill-machines explore-cluster simulate-cluster simulate simulate-long mutants mutant lock ui schema cri oracle oracle-compare oracle-endurance clean help
 

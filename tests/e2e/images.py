@@ -64,7 +64,7 @@ def busybox() -> bytes:
 
 def require_docker() -> None:
     """The engine answers and has the images that the tests use."""
-    if subprocess.run(["docker", "info"], capture_output=True).returncode:
+    if subprocess.run(["docker", "info"], capture_output=True, timeout=60).returncode:
         unavailable("no Docker engine answers")
     for image in (IMAGE, USERS):
         if subprocess.run(["docker", "image", "inspect", image], capture_output=True).returncode:
