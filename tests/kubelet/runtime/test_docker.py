@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import io
+import json
 import os
 import shutil
 import subprocess
@@ -15,7 +16,7 @@ import pytest
 
 from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import LogOptions, State
+from orchestrator.kubelet.runtime.runtime import LogOptions, SandboxConfig, State
 from tests.kubelet.runtime_conformance import ANY, REAL, UID, Kit, Promise, find, run, sandbox, text, wait_for
 
 pytestmark = pytest.mark.e2e
@@ -90,6 +91,42 @@ async def test_another_owner_does_not_see_the_pod(kit: Kit, tmp_path: Path) -> N
     other = DockerRuntime("somebody-else", tmp_path)
     assert await other.pods() == []
     await other.close()
+
+
+async def test_sandboxes_leave_their_network_one_by_one(kit: Kit) -> None:
+    await kit.runtime.start(lambda uid: None)
+    configs = [SandboxConfig(f"uid-{n}", "default", f"pod-{n}", 0, host_network=n >= 4) for n in range(6)]
+    connected = {one.id for one in await asyncio.gather(*map(kit.runtime.create_sandbox, configs))}
+    leaving, together = set(), []
+
+    async def watch(request, send):
+        """A request makes a sandbox leave if it disconnects it, or deletes it while it is connected."""
+        sandbox_id = request.url.name if request.method == "DELETE" else ""
+        if request.url.name == "disconnect":
+            sandbox_id = json.loads(await request.body.as_bytes())["Container"]
+        if sandbox_id not in connected:
+            return await send(request)
+        leaving.add(sandbox_id)
+        together.append(len(leaving))
+        response = await send(request)
+        leaving.remove(sandbox_id)
+        if response.ok:
+            connected.remove(sandbox_id)
+        return response
+
+    kit.runtime._docker.session._middlewares = (watch,)
+    await asyncio.gather(*(kit.runtime.remove_pod(one.pod_uid) for one in configs))
+    assert (max(together), connected, await kit.runtime.pods()) == (1, set(), [])
+
+
+async def test_a_sandbox_that_was_disconnected_is_not_ready(kit: Kit) -> None:
+    await kit.runtime.start(lambda uid: None)
+    made = await kit.runtime.create_sandbox(SandboxConfig(UID, "default", "pod", 0))
+    assert made.ready
+    await asyncio.to_thread(subprocess.run, ["docker", "network", "disconnect", "bridge", made.id], check=True)
+    assert not (await kit.runtime.observe(UID)).sandbox.ready
+    await kit.runtime.remove_pod(UID)
+    assert await kit.runtime.pods() == []
 
 
 async def test_containers_share_the_address_of_their_pod(kit: Kit) -> None:

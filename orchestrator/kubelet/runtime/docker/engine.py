@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterable, Iterator
 from contextlib import AbstractAsyncContextManager
 from typing import TYPE_CHECKING
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 MAX_STARTS = 8
 """Sandboxes and containers that are started at once."""
 MAX_NETWORKS = 4
-"""Sandboxes that join the network at once, or leave it. More are no faster."""
+"""Sandboxes that join the network at once, or leave it in one turn. More are no faster."""
 REQUEST_SECONDS = 120.0
 """Timeout of a request that does not stream, like ``runtimeRequestTimeout`` of the Kubernetes kubelet."""
 ANSWER_SECONDS = 10.0
@@ -28,13 +28,16 @@ ANSWER_SECONDS = 10.0
 class Engine:
     """The Docker engine that all nodes of a process share.
 
-    Docker 20.10 deadlocks if many containers join and leave its network at the same time, so they take turns.
+    Docker 20.10 can deadlock when two containers leave a network at the same time: ``getSvcRecords`` and
+    ``processEndpointDelete`` take two locks in opposite order (moby/moby#42545). So sandboxes leave one by one, and
+    never while others join.
     """
 
     def __init__(self, address: Address | None = None) -> None:
         self.address = address or find_address()
         self.starts = asyncio.Semaphore(MAX_STARTS)
         self._network = Turns(MAX_NETWORKS)
+        self._one_leaves = asyncio.Lock()
 
     def connect(self) -> aiodocker.Docker:
         """A new client, for ``disconnect``. Raises ``RuntimeFailure`` for an unusable address."""
@@ -58,9 +61,31 @@ class Engine:
         """Hold while a sandbox joins the network."""
         return self._network.take("join")
 
-    def leaving(self) -> AbstractAsyncContextManager[None]:
+    @contextlib.asynccontextmanager
+    async def leaving(self) -> AsyncIterator[None]:
         """Hold while a sandbox leaves the network."""
-        return self._network.take("leave")
+        async with self._network.take("leave"), self._one_leaves:
+            yield
+
+    async def remove_sandbox(self, docker: aiodocker.Docker, sandbox_id: str, networks: Iterable[str]) -> None:
+        """Remove a sandbox that is in ``networks``. Raises ``RuntimeFailure``.
+
+        It is disconnected first, so that the slower half of the removal can run beside other removals.
+        """
+        import aiodocker
+
+        sandbox = docker.containers.container(sandbox_id)
+        with engine("RemoveFailed", gone_is_fine=True):
+            async with self.leaving():
+                if docker.session.closed:
+                    raise RuntimeFailure("RemoveFailed", "the connection to the Docker engine was closed")
+                try:
+                    for name in networks:
+                        await aiodocker.networks.DockerNetwork(docker, name).disconnect({"Container": sandbox_id})
+                except aiodocker.DockerError:  # For example, the host's network cannot be left in this way.
+                    await sandbox.delete(force=True, v=True)
+                    return
+            await sandbox.delete(force=True, v=True)
 
     async def problem(self, docker: aiodocker.Docker) -> str:
         """Why the engine cannot work; "" if it answers."""

@@ -45,16 +45,24 @@ def is_sandbox(labels: dict[str, str]) -> bool:
     return CONTAINER not in labels
 
 
+def networks(settings: Shown | None) -> list[str]:
+    """The names of the networks in a container's ``NetworkSettings``."""
+    return list((settings or {}).get("Networks") or ())
+
+
 def read_sandbox(shown: Shown) -> Sandbox:
+    """A sandbox without a network is not ready: its removal was interrupted, or a user disconnected it."""
     labels = shown["Config"]["Labels"]
+    settings = shown.get("NetworkSettings") or {}
+    disconnected = settings.get("Networks") == {} and shown["HostConfig"]["NetworkMode"] != "host"
     return Sandbox(
         shown["Id"],
         labels[POD_UID],
         int(labels[ATTEMPT]),
-        bool(shown["State"]["Running"]),
-        _address(shown.get("NetworkSettings") or {}),
+        bool(shown["State"]["Running"]) and not disconnected,
+        _address(settings),
         moment(shown["Created"]),
-        _address(shown.get("NetworkSettings") or {}, "GlobalIPv6Address"),
+        _address(settings, "GlobalIPv6Address"),
     )
 
 

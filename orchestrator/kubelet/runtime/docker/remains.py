@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING
 
 from orchestrator.kubelet.runtime.docker.engine import Engine, disconnect, engine
 from orchestrator.kubelet.runtime.docker.images import ensure_pause
-from orchestrator.kubelet.runtime.docker.reading import is_sandbox
+from orchestrator.kubelet.runtime.docker.reading import is_sandbox, networks
 from orchestrator.kubelet.runtime.docker.specification import OWNER
 from orchestrator.kubelet.runtime.docker.tool import remove_tree, removed_here
 
 if TYPE_CHECKING:
     import aiodocker
+    from aiodocker.containers import DockerContainer
 
 MAX_REMOVALS = 8
 """Containers that are removed at once. More are no faster."""
@@ -32,16 +33,18 @@ async def remove_containers(used: Engine, owner: str) -> int:
             listed = await docker.containers.list(all=True, filters=json.dumps({"label": [OWNER]}))
         places = asyncio.Semaphore(MAX_REMOVALS)
 
-        async def remove(container_id: str, *, sandbox: bool) -> None:
-            async with places, used.leaving() if sandbox else contextlib.nullcontext():
-                with engine("RemoveFailed", gone_is_fine=True):
-                    await docker.containers.container(container_id).delete(force=True, v=True)
+        async def remove(container: DockerContainer) -> None:
+            async with places:
+                if is_sandbox(container["Labels"]):
+                    await used.remove_sandbox(docker, container.id, networks(container["NetworkSettings"]))
+                else:
+                    with engine("RemoveFailed", gone_is_fine=True):
+                        await container.delete(force=True, v=True)
 
-        mine = [(one.id, one["Labels"]) for one in listed if one["Labels"][OWNER].startswith(f"{owner}-")]
+        mine = [one for one in listed if one["Labels"][OWNER].startswith(f"{owner}-")]
         # Sandboxes last, because the others use their network.
         for sandboxes in (False, True):
-            chosen = [container_id for container_id, labels in mine if is_sandbox(labels) is sandboxes]
-            await asyncio.gather(*(remove(one, sandbox=sandboxes) for one in chosen))
+            await asyncio.gather(*(remove(one) for one in mine if is_sandbox(one["Labels"]) is sandboxes))
         return len(mine)
 
 

@@ -289,11 +289,13 @@ class DockerRuntime:
     async def stop_sandbox(self, pod_uid: str) -> None:
         for shown in await self._shown(f"{POD_UID}={pod_uid}"):
             if reading.is_sandbox(shown["Config"]["Labels"]):
-                await self._leave(shown["Id"])
+                await self._remove(shown)
 
-    async def _leave(self, sandbox_id: str) -> None:
-        async with self._engine.leaving():
-            await self._delete(sandbox_id)
+    async def _remove(self, shown: reading.Shown) -> None:
+        if reading.is_sandbox(shown["Config"]["Labels"]):
+            await self._engine.remove_sandbox(self._docker, shown["Id"], reading.networks(shown["NetworkSettings"]))
+        else:
+            await self._delete(shown["Id"])
 
     async def network_pid(self, pod_uid: str) -> int | None:
         shown = await self._sandbox(pod_uid)
@@ -311,8 +313,7 @@ class DockerRuntime:
 
     async def remove_pod(self, pod_uid: str) -> None:
         for shown in reversed(await self._shown(f"{POD_UID}={pod_uid}")):
-            remove = self._leave if reading.is_sandbox(shown["Config"]["Labels"]) else self._delete
-            await remove(shown["Id"])
+            await self._remove(shown)
         self._configs.pop(pod_uid, None)
         await asyncio.to_thread(shutil.rmtree, self._root / pod_uid, True)
         await asyncio.to_thread(pod_group.remove_group, pod_uid)

@@ -49,6 +49,8 @@ async def run_tool(
         **host,
     }
     spec: dict[str, Any] = {"Image": IMAGE, "Entrypoint": command[:1], "Cmd": command[1:], "HostConfig": settings}
+    # Otherwise it leaves the network "none" when it ends, perhaps together with another tool: see ``Engine``.
+    spec["NetworkDisabled"] = True
     with engine("ToolFailed"):
         async with asyncio.timeout(TOOL_SECONDS):
             made = await docker.containers.create(spec)
