@@ -48,13 +48,15 @@ class EtcdClient:
             raise Unknown("the store is closed")
         data = msgspec.json.encode(body)
         for last in (*[False] * (len(self._endpoints) - 1), True):
-            url = f"{self._endpoints[0]}/v3/{path}"
+            endpoint = self._endpoints[0]
+            url = f"{endpoint}/v3/{path}"
             try:
                 async with self._http.post(url, data=io.BytesIO(data)) as response:
                     answer = await response.read()
                 return _read(answer, url)
             except (TimeoutError, aiohttp.ClientError) as error:
-                self._endpoints.append(self._endpoints.pop(0))
+                if self._endpoints[0] == endpoint:  # Otherwise another call has already moved on.
+                    self._endpoints.append(self._endpoints.pop(0))
                 if last or not safe:
                     raise Unknown(f"no answer of {url}: {str(error) or type(error).__name__}") from error
         raise AssertionError("the last attempt returns or raises")

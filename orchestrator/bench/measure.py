@@ -73,9 +73,9 @@ class Profile:
 
 
 async def measure(
-    cell: Cell, directory: Path, *, profile: Profile | None = None, place: dict[str, str] | None = None
+    cell: Cell, directory: Path, *, profile: Profile | None = None, place: dict[str, str] | None = None, store: str = ""
 ) -> list[Object]:
-    """The figures of each phase of each round. ``place`` runs components in worker processes."""
+    """The figures of each phase of each round. ``place`` and ``store`` are those of ``ClusterConfig``."""
     began = time.perf_counter()
     config = ClusterConfig(
         data_dir=directory,
@@ -83,6 +83,7 @@ async def measure(
         nodes=cell.nodes,
         runtime="simulated",
         place=place or {},
+        store=store,
     )
     assert config.listen is not None
     pki = prepare(config, f"https://127.0.0.1:{config.listen[1]}", time.time())

@@ -9,5 +9,5 @@ order:
 - ``mirror``: the state machine that follows etcd
 - ``writing``, ``batches``, ``transactions``: from changes to etcd's transactions
 - ``stored``: the encoding of keys and values in etcd
-- ``client``: the client of etcd's JSON gateway
+- ``client``, ``connections``: the client of etcd's JSON gateway
 """

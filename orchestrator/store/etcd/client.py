@@ -9,9 +9,11 @@ from typing import Any
 import aiohttp
 import orjson
 
+from orchestrator.store.etcd.connections import CONNECT_SECONDS, Connections, NotSent
+
 CALL_SECONDS = 10.0
-CONNECT_SECONDS = 2.0
-MAX_CONNECTIONS = 64
+UNDECIDED = frozenset((1, 4, 14))
+"""The gRPC codes Canceled, DeadlineExceeded and Unavailable, as after a change of the leader. The call may succeed."""
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
 NO_LEASE = "etcdserver: requested lease not found"
@@ -33,7 +35,7 @@ class EtcdUnavailable(Exception):
 
 
 class EtcdUnknown(Exception):
-    """The connection was lost during the call: it may or may not have been done."""
+    """The connection or the leader was lost during the call: it may or may not have been done."""
 
 
 class EtcdCompacted(Exception):
@@ -48,58 +50,69 @@ class EtcdClient:
     """Uses the first of ``endpoints`` that answers, for as long as it does."""
 
     def __init__(self, endpoints: list[str]) -> None:
-        self._endpoints = [one if "://" in one else f"http://{one}" for one in endpoints]
+        self._endpoints = [Connections(one if "://" in one else f"http://{one}") for one in endpoints]
         self._session: aiohttp.ClientSession | None = None
+        self._watching: aiohttp.ClientResponse | None = None
 
     @property
     def endpoints(self) -> str:
-        return ", ".join(self._endpoints)
+        return ", ".join(one.url for one in self._endpoints)
 
     async def open(self) -> None:
-        connector = aiohttp.TCPConnector(limit=0, limit_per_host=MAX_CONNECTIONS)
-        self._session = aiohttp.ClientSession(connector=connector, auto_decompress=False)
+        self._session = aiohttp.ClientSession(auto_decompress=False)
 
     async def close(self) -> None:
+        for endpoint in self._endpoints:
+            endpoint.close()
         if self._session is not None:
             await self._session.close()
 
     async def call(self, path: str, body: Json, *, safe: bool = False) -> Json:
         """``safe``: repeating the call is harmless. Raises ``EtcdRefused``, ``EtcdUnavailable``, ``EtcdUnknown``."""
-        assert self._session is not None, "the client is open"
         data = orjson.dumps(body)
-        timeout = aiohttp.ClientTimeout(total=CALL_SECONDS, sock_connect=CONNECT_SECONDS)
         for _ in range(2 * len(self._endpoints)):
+            endpoint = self._endpoints[0]
             try:
-                async with self._session.post(f"{self._endpoints[0]}/v3/{path}", data=data, timeout=timeout) as answer:
-                    return _taken(await answer.read())
-            except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError):
-                self._next()
-            except (aiohttp.ClientError, TimeoutError) as error:
+                return _taken(await endpoint.post(f"/v3/{path}", data, CALL_SECONDS))
+            except NotSent:
+                self._leave(endpoint)
+            except (OSError, EtcdUnknown) as error:
+                self._leave(endpoint)
                 if not safe:
-                    raise EtcdUnknown(f"{path} at {self._endpoints[0]}: {error!r}") from error
-                self._next()
-        raise EtcdUnavailable(f"none of {', '.join(self._endpoints)} answers")
+                    raise EtcdUnknown(f"{path} at {endpoint.url}: {error!r}") from error
+        raise EtcdUnavailable(f"none of {self.endpoints} answers")
 
     async def watch(self, start_revision: int) -> AsyncIterator[Json]:
         """The answers to a watch of all keys. Ends by raising ``EtcdCompacted`` or ``EtcdUnavailable``."""
         assert self._session is not None, "the client is open"
         body = {"create_request": {"key": "AA==", "range_end": "AA==", "start_revision": start_revision}}
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_SECONDS)
-        url = f"{self._endpoints[0]}/v3/watch"
+        endpoint = self._endpoints[0]
+        url = f"{endpoint.url}/v3/watch"
         try:
-            async with self._session.post(url, data=orjson.dumps(body), timeout=timeout) as answer:
+            async with asyncio.timeout(CALL_SECONDS):
+                answer = await self._session.post(url, data=orjson.dumps(body), timeout=timeout)
+            async with answer:
+                self._watching = answer
                 rest = b""
                 async for piece in answer.content.iter_any():
                     *lines, rest = (rest + piece).split(b"\n")
                     for line in lines:
                         yield _watched(line)
-        except (aiohttp.ClientError, TimeoutError) as error:
-            self._next()
+        except (aiohttp.ClientError, TimeoutError, EtcdUnknown) as error:
+            self._leave(endpoint)
             raise EtcdUnavailable(f"watching {url}: {error!r}") from error
         raise EtcdUnavailable(f"{url} ended the watch")
 
-    def _next(self) -> None:
-        self._endpoints.append(self._endpoints.pop(0))
+    def _leave(self, failed: Connections) -> None:
+        """Go on with the next endpoint, unless another call has done so already.
+
+        The watch is ended too: a member that hangs or is cut off from the others would keep it open without events.
+        """
+        if self._endpoints[0] is failed:
+            self._endpoints.append(self._endpoints.pop(0))
+            if self._watching is not None:
+                self._watching.close()
 
 
 def _taken(body: bytes) -> Json:
@@ -107,12 +120,14 @@ def _taken(body: bytes) -> Json:
         found: Json = orjson.loads(body)
     except orjson.JSONDecodeError as error:
         raise EtcdRefused(f"expected JSON, found {body[:80]!r}") from error
-    if "error" in found:
-        refusal = found["error"]
-        raise EtcdRefused(refusal if isinstance(refusal, str) else str(refusal.get("message", refusal)))
-    if "code" in found and "message" in found:
-        raise EtcdRefused(found["message"])  # the format since etcd 3.6
-    return found
+    if "error" not in found and not ("code" in found and "message" in found):
+        return found
+    # "error" is an object in streams. In other answers it is text, and missing since etcd 3.6.
+    refusal = found["error"] if isinstance(found.get("error"), dict) else found
+    message = str(refusal.get("message") or found.get("error"))
+    if refusal.get("code", refusal.get("grpc_code")) in UNDECIDED:
+        raise EtcdUnknown(message)
+    raise EtcdRefused(message)
 
 
 def _watched(line: bytes) -> Json:

@@ -1,0 +1,49 @@
+"""Reconciliation with the state in a real etcd, beside the built-in store: ``python -m bench.etcd``.
+
+Starts Debian's ``etcd-server``, or the program in ``ETCD=path``, and prints the medians of the warm rounds.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import statistics
+import sys
+import tempfile
+from pathlib import Path
+
+from orchestrator.bench.cell import Cell
+from orchestrator.bench.measure import measure
+from orchestrator.daemon.loop import new_loop
+from orchestrator.daemon.process import plain_logs, tune
+from tests.store import etcd
+
+CELL = Cell(nodes=100, pods=500, rounds=6)
+
+
+def report(name: str, folder: Path, store: str = "") -> None:
+    with asyncio.Runner(loop_factory=new_loop) as runner:
+        rounds = runner.run(measure(CELL, folder, store=store))
+    if faults := [fault for row in rounds for fault in row["faults"]]:
+        sys.exit(f"{name}: {faults}")
+    for phase in ("ready", "deleted"):
+        warm = [row for row in rounds if row["phase"] == phase and row["round"]]
+        rate, own, others = (
+            statistics.median(row[key] for row in warm)
+            for key in ("pods_per_second", "cpu_microseconds_per_pod", "workers_microseconds_per_pod")
+        )
+        print(f"{name:9}{phase:8}{rate:7,.0f} pods/s; CPU per pod: Podium {own:,.0f} µs, etcd {others:,.0f} µs")
+
+
+def main() -> None:
+    if etcd.binary() is None:
+        sys.exit("no etcd: install etcd-server, or set ETCD=path")
+    plain_logs()
+    tune()
+    with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:
+        report("built in", Path(folder, "alone"))
+        with etcd.running(Path(folder, "etcd")) as url:
+            report("etcd", Path(folder, "podium"), url.replace("http://", "etcd://"))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,128 @@
+"""POST requests over persistent HTTP/1.1 connections, parsed by httptools.
+
+Every write to etcd is one request, and aiohttp's client needs as much CPU time for it as all the rest of the write.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import cast
+from urllib.parse import urlsplit
+
+import httptools
+
+CONNECT_SECONDS = 2.0
+MAX_CONNECTIONS = 64
+"""Requests to one endpoint at a time. Others wait."""
+IDLE_SECONDS = 15.0
+"""A connection that was unused for longer is not used again: a firewall may have forgotten it."""
+REQUEST = b"POST %s%s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
+
+
+class NotSent(Exception):
+    """No connection could be made, so the server has not seen the request."""
+
+
+class Connections:
+    """The connections to the server at ``url``."""
+
+    def __init__(self, url: str) -> None:
+        self.url = url
+        self._address = urlsplit(url)
+        self._root, self._host = self._address.path.encode(), self._address.netloc.encode()
+        self._slots = asyncio.Semaphore(MAX_CONNECTIONS)
+        self._idle: list[tuple[Connection, float]] = []
+        self._closed = False
+
+    async def post(self, path: str, body: bytes, seconds: float) -> bytes:
+        """The body of the response, whatever its status. Raises ``NotSent``, or ``OSError`` if no response came."""
+        now = asyncio.get_running_loop().time
+        async with asyncio.timeout(seconds), self._slots:
+            connection = self._reused(now()) or await self._connect()
+            try:
+                response = await connection.send(REQUEST % (self._root, path.encode(), self._host, len(body), body))
+            except BaseException:
+                connection.close()  # A late response would be taken for that of the next request.
+                raise
+            if self._closed:
+                connection.close()
+            else:
+                self._idle.append((connection, now()))
+            return response
+
+    def close(self) -> None:
+        """Close the idle connections, and each of the others when its request ends."""
+        self._closed = True
+        while self._idle:
+            self._idle.pop()[0].close()
+
+    def _reused(self, now: float) -> Connection | None:
+        while self._idle:
+            connection, since = self._idle.pop()
+            if connection.is_open and now - since < IDLE_SECONDS:
+                return connection
+            connection.close()
+        return None
+
+    async def _connect(self) -> Connection:
+        loop, secure = asyncio.get_running_loop(), self._address.scheme == "https"
+        try:
+            host, port = self._address.hostname or "", self._address.port or (443 if secure else 80)
+            async with asyncio.timeout(CONNECT_SECONDS):
+                return (await loop.create_connection(Connection, host, port, ssl=secure or None))[1]
+        except (OSError, ValueError) as error:
+            raise NotSent(f"cannot connect to {self.url}: {error!r}") from error
+
+
+class Connection(asyncio.Protocol):
+    """Carries one request at a time."""
+
+    def __init__(self) -> None:
+        self._parser = httptools.HttpResponseParser(self)
+        self._body: list[bytes] = []
+        self._response: asyncio.Future[bytes] | None = None
+
+    @property
+    def is_open(self) -> bool:
+        return not self._transport.is_closing()
+
+    def send(self, request: bytes) -> asyncio.Future[bytes]:
+        if not self.is_open:
+            raise NotSent("the server closed the connection at once")
+        self._response = asyncio.get_running_loop().create_future()
+        self._transport.write(request)
+        return self._response
+
+    def close(self, why: str = "the connection was closed") -> None:
+        if self.is_open:
+            self._transport.abort()
+        if self._response is not None and not self._response.done():
+            self._response.set_exception(ConnectionError(why))
+
+    # Called by asyncio
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast("asyncio.Transport", transport)
+
+    def data_received(self, data: bytes) -> None:
+        try:
+            self._parser.feed_data(data)
+        except (httptools.HttpParserError, httptools.HttpParserUpgrade) as error:
+            self.close(f"expected an HTTP response: {error}")
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self.close()
+
+    # Called by the parser
+
+    def on_body(self, body: bytes) -> None:
+        self._body.append(body)
+
+    def on_message_complete(self) -> None:
+        if self._response is None or self._response.done():
+            self.close()
+            return
+        self._response.set_result(b"".join(self._body))
+        self._body.clear()
+        if not self._parser.should_keep_alive():
+            self.close()

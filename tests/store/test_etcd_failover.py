@@ -1,0 +1,121 @@
+"""The clients of etcd, when connections and members fail."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import aclosing
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
+
+from actors.durable import etcd_client as of_actors
+from orchestrator.store.etcd.client import EtcdClient, EtcdUnavailable, EtcdUnknown
+from orchestrator.store.etcd.connections import Connections, NotSent
+from tests.store.etcd import free_ports
+
+pytestmark = pytest.mark.real_loop
+
+
+async def answer(request):
+    """Does what the last part of the path says. Otherwise it names the client's port."""
+    match request.path.rpartition("/")[2]:
+        case "echo":
+            response = web.Response(body=await request.read())
+            response.enable_chunked_encoding()
+            return response
+        case "watch":
+            stream = web.StreamResponse()
+            await stream.prepare(request)
+            await stream.write(b'{"result":{"created":true}}\n')
+            await asyncio.Future()
+        case "hang":
+            await asyncio.Future()
+        case "cut":
+            request.transport.abort()
+        case "garble":
+            request.transport.write(b"not HTTP\r\n")
+        case "leaderless":
+            return web.json_response({"code": 14, "message": "etcdserver: leader changed"}, status=503)
+    response = web.json_response({"port": request.transport.get_extra_info("peername")[1]})
+    if request.path.endswith("last"):
+        response.force_close()
+    return response
+
+
+@pytest.fixture
+async def url():
+    async with RawTestServer(answer) as server:
+        yield f"http://127.0.0.1:{server.port}"
+
+
+@pytest.fixture
+def dead():
+    return f"http://127.0.0.1:{free_ports(1)[0]}"
+
+
+@pytest.fixture
+async def connections(url):
+    made = Connections(url)
+    yield made
+    made.close()
+
+
+@pytest.fixture
+async def client(url):
+    made = EtcdClient([url])
+    await made.open()
+    yield made
+    await made.close()
+
+
+async def test_each_request_gets_its_own_response(connections):
+    bodies = [b"%d" % number * 1000 * (number % 50) for number in range(100)]
+    assert await asyncio.gather(*(connections.post("/echo", body, 60) for body in bodies)) == bodies
+
+
+async def test_a_connection_is_used_until_the_server_ends_it(connections):
+    first, second, third = [await connections.post(path, b"", 60) for path in ("/one", "/last", "/another")]
+    assert first == second != third
+
+
+@pytest.mark.parametrize(
+    ("path", "seconds", "error"), [("/hang", 0, TimeoutError), ("/cut", 60, OSError), ("/garble", 60, OSError)]
+)
+async def test_a_connection_that_failed_is_not_used_again(connections, path, seconds, error):
+    before = await connections.post("/one", b"", 60)
+    with pytest.raises(error):
+        await connections.post(path, b"", seconds)
+    assert await connections.post("/one", b"", 60) != before
+
+
+async def test_a_request_without_a_connection_was_not_sent(dead):
+    for address in (dead, "http://127.0.0.1:port"):
+        with pytest.raises(NotSent):
+            await Connections(address).post("/one", b"", 60)
+
+
+@pytest.mark.parametrize(
+    "make", [EtcdClient, lambda urls: of_actors.EtcdClient(urls, None, 60)], ids=["store", "actors"]
+)
+async def test_calls_that_fail_together_all_go_on_with_the_next_member(make, dead, url):
+    client = make([dead, url])
+    await client.open()
+    bodies = [{"number": number} for number in range(32)]
+    answers = await asyncio.gather(*(client.call("echo", body, safe=True) for body in bodies), return_exceptions=True)
+    await client.close()
+    assert answers == bodies
+
+
+async def test_a_write_during_a_change_of_the_leader_may_have_been_done(client):
+    with pytest.raises(EtcdUnknown, match="leader changed"):
+        await client.call("leaderless", {})
+
+
+async def test_the_watch_leaves_a_member_at_which_a_call_failed(client):
+    async with aclosing(client.watch(1)) as watch, asyncio.timeout(60):
+        assert await anext(watch) == {"created": True}
+        with pytest.raises(EtcdUnknown):
+            await client.call("cut", {})
+        with pytest.raises(EtcdUnavailable):
+            await anext(watch)
