@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import Callable, Coroutine
 from typing import Any
@@ -34,6 +35,9 @@ RETRY_SECONDS = 2.0
 PRESENT = 'Container image "{}" already present on machine'
 HOOK_SECONDS = 120.0
 """Timeout of a postStart hook."""
+MAX_SANDBOXES = 5
+"""Sandboxes of a node that may use or await the runtime's slots for starts. If all waited there, no container of a
+burst of pods would start before the last sandbox."""
 
 STARTS = (action.PrepareVolumes, action.CreateSandbox, action.RunContainer)
 UNBOUNDED = contextlib.nullcontext()
@@ -47,7 +51,18 @@ replace = msgspec.structs.replace
 class Executor:
     """One per kubelet. ``spawn`` starts a background task; ``poke`` requests another plan for a pod."""
 
-    __slots__ = ("_clock", "_hooks", "_host", "_materials", "_poke", "_report", "_resizer", "_runtime", "_spawn")
+    __slots__ = (
+        "_clock",
+        "_hooks",
+        "_host",
+        "_materials",
+        "_poke",
+        "_report",
+        "_resizer",
+        "_runtime",
+        "_sandboxes",
+        "_spawn",
+    )
 
     def __init__(
         self,
@@ -63,6 +78,7 @@ class Executor:
         poke: Poke,
     ) -> None:
         self._runtime = runtime
+        self._sandboxes = asyncio.Semaphore(MAX_SANDBOXES) if runtime.starts else UNBOUNDED
         self._materials = materials
         self._hooks = hooks
         self._resizer = resizer
@@ -151,7 +167,7 @@ class Executor:
             pod, obj = granted(pod, obj, resize)
             whole = resize.allocated.get(WHOLE)
         config = await self._materials.sandbox(pod, obj, attempt=step.attempt)
-        async with self._runtime.starts or UNBOUNDED:
+        async with self._sandboxes, self._runtime.starts or UNBOUNDED:
             if self._runtime.waits and self._is_unwanted(record):
                 return
             sandbox = await self._runtime.create_sandbox(config)

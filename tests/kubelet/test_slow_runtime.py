@@ -200,3 +200,10 @@ async def test_pods_do_not_notice_that_the_clock_is_set(node: Node, step: float)
     assert await node.restarts("crashing") > before
     assert (await node.restarts("steady"), await node.restarts("late")) == (0, 0)
     assert (await node.ready())[0] == "True"
+
+
+async def test_the_first_pods_of_a_burst_run_before_the_last_have_a_sandbox(node: Node) -> None:
+    await node.create(*(f"p{number:02}x" for number in range(20)))
+    await asyncio.sleep(10 * START_SECONDS)
+    assert len(node.runtime.created) < 20
+    assert await node.restarts(node.runtime.created[0]) == 0
