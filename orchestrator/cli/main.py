@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 import importlib
 import sys
 from collections.abc import Sequence
@@ -36,34 +37,52 @@ def parsed(parser: argparse.ArgumentParser, words: list[str]) -> argparse.Namesp
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command and return its exit code: 0 success, 1 failure, 2 invalid arguments, 130 interrupted."""
-    words = list(sys.argv[1:] if arguments is None else arguments)
-    commands = table()
-    if not words or words[0] in ("-h", "--help", "help"):
-        print(usage(commands))
-        return 0
-    command = commands.get(words[0])
-    if command is None:
-        return fail(f"podium: unknown command {words[0]!r}; `podium help` lists the commands", code=2)
-    module = importlib.import_module(f"orchestrator.cli.{command.module}")
-    parser = argparse.ArgumentParser(prog=f"podium {command.name}", description=command.help, allow_abbrev=False)
-    module.arguments(parser)
-    options = parsed(parser, words[1:])
-    options.command = command.name
+    name, *words = (sys.argv[1:] if arguments is None else arguments) or ["help"]
     try:
-        code: int = module.run(options)
+        code = _run(name, words)
+        _flush()
     except CommandError as error:
         return fail(str(error), code=error.code)
     except KeyboardInterrupt:
         return 130
-    except BrokenPipeError:
-        return 0
     except OSError as error:
-        return fail(
-            f"podium {command.name}: {error.strerror or error}{f': {error.filename}' if error.filename else ''}"
-        )
+        with contextlib.suppress(OSError):
+            _flush()
+        if isinstance(error, BrokenPipeError):
+            return 0
+        return fail(f"podium {name}: {error.strerror or error}{f': {error.filename}' if error.filename else ''}")
     except _path_error() as error:
         return fail(str(error), code=2)
     return code
+
+
+def _run(name: str, words: list[str]) -> int:
+    commands = table()
+    if name in ("-h", "--help", "help"):
+        print(usage(commands))
+        return 0
+    command = commands.get(name)
+    if command is None:
+        raise CommandError(f"podium: unknown command {name!r}; `podium help` lists the commands", code=2)
+    module = importlib.import_module(f"orchestrator.cli.{command.module}")
+    parser = argparse.ArgumentParser(prog=f"podium {name}", description=command.help, allow_abbrev=False)
+    module.arguments(parser)
+    options = parsed(parser, words)
+    options.command = name
+    code: int = module.run(options)
+    return code
+
+
+def _flush() -> None:
+    """Write buffered output. If that fails, discard it: Python would report the error again when it exits."""
+    try:
+        if sys.stdout is not None and not sys.stdout.closed:
+            sys.stdout.flush()
+    except OSError as error:
+        with contextlib.suppress(OSError):
+            sys.stdout.close()
+        if not isinstance(error, BrokenPipeError):
+            raise
 
 
 def _path_error() -> type[ValueError]:

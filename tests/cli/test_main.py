@@ -49,8 +49,10 @@ def test_a_get_imports_nothing_heavy() -> None:
     assert [name for name in HEAVY if name in loaded] == []
 
 
-def test_output_that_cannot_be_written_is_one_line() -> None:
-    command = [sys.executable, "-u", "-m", "orchestrator.cli.main", "version"]
+@pytest.mark.parametrize("word", ["version", "help"])
+@pytest.mark.parametrize("mode", ["-u", "-E"], ids=["unbuffered", "buffered"])
+def test_output_that_cannot_be_written_is_one_line(mode: str, word: str) -> None:
+    command = [sys.executable, mode, "-m", "orchestrator.cli.main", word]
     with Path("/dev/full").open("w") as full:
         done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, check=False)
-    assert (done.returncode, done.stderr) == (1, "podium version: No space left on device\n")
+    assert (done.returncode, done.stderr) == (1, f"podium {word}: No space left on device\n")

@@ -45,6 +45,16 @@ def test_a_program_in_the_foreground_ends_the_command_with_its_code(space: Space
     assert [pod["metadata"]["name"] for pod in left["items"] if "deletionTimestamp" not in pod["metadata"]] == ["two"]
 
 
+def test_attach_exchanges_text_with_a_running_program(space: Space) -> None:
+    command = ["sh", "-c", "read word; echo got $word"]
+    container = {"name": "main", "image": image(space), "command": command, "stdin": True, "stdinOnce": True}
+    spec = {"restartPolicy": "Never", "containers": [container]}
+    space.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "reader"}, "spec": spec})
+    space.ready("reader")
+    done = podium(space, "attach", "-i", "reader", stdin="this\n")
+    assert (done.returncode, done.stdout) == (0, "got this\n"), done.stderr
+
+
 def test_files_are_copied_there_and_back(space: Space, tmp_path: Path) -> None:
     container = {"name": "main", "image": image(space), "imagePullPolicy": "IfNotPresent", "command": ["sleep", "99"]}
     spec = {"terminationGracePeriodSeconds": 0, "containers": [container]}
