@@ -20,7 +20,7 @@ BACK_OFF = re.compile(r'^Back-off pulling image( "[^"]*")?(: )?')
 _TROUBLE = re.compile(r"error|exception|fatal|panic|fail|cannot|can't|denied|refused|not found|no such", re.IGNORECASE)
 _ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 LONGEST_LINE = 200
-MOUNT_EVENTS = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "FailedMapVolume")
+SETUP_EVENTS = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "FailedMapVolume")
 
 
 def telling(log: str) -> str:
@@ -58,13 +58,22 @@ def why_not_running(pod: Object) -> Search[Reason | None]:
         ended = (status.get("state") or {}).get("terminated") or {}
         if ended.get("exitCode"):
             return (yield from _crash(pod, container, status, {}))
-    event = yield from latest_event(pod, *MOUNT_EVENTS)
+    event = yield from latest_event(pod, *SETUP_EVENTS)
     if event is not None and not any((status.get("state") or {}).get("running") for _, status in containers(pod)):
-        return Reason(
-            f"{title(PODS, pod)} cannot start: {sentence(event.get('message', ''))}",
-            "Create what is missing, or correct spec.volumes.",
-        )
+        message = event.get("message", "")
+        return Reason(f"{title(PODS, pod)} cannot start: {sentence(message)}", remedy(event["reason"], message))
     return None
+
+
+def remedy(reason: str, message: str) -> str:
+    """What to do about one of ``SETUP_EVENTS``."""
+    if reason != "FailedCreatePodSandBox":
+        return "Create what is missing, or correct spec.volumes."
+    if "does not support" in message:
+        return "Remove the field, or run the pod on a node with another runtime."
+    if "address already in use" in message.lower() or "port is already allocated" in message:
+        return "Choose another hostPort, or stop what listens there on the node."
+    return "Correct the setting that the message names, or check the container runtime and network of the node."
 
 
 def why_restarted(pod: Object) -> Search[Reason | None]:

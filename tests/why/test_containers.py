@@ -1,10 +1,10 @@
-"""The line of a log that tells most about a crash."""
+"""The line of a log that tells most about a crash, and the advice for a pod that cannot be set up."""
 
 from __future__ import annotations
 
 import pytest
 
-from orchestrator.why.containers import LONGEST_LINE, telling
+from orchestrator.why.containers import LONGEST_LINE, remedy, telling
 
 
 @pytest.mark.parametrize(
@@ -24,3 +24,16 @@ def test_the_last_line_that_speaks_of_trouble_is_quoted(log: str, line: str) -> 
 def test_a_long_line_is_cut() -> None:
     assert telling("error " * 1000).endswith("...")
     assert len(telling("error " * 1000)) == LONGEST_LINE + 3
+
+
+@pytest.mark.parametrize(
+    ("reason", "message", "advice"),
+    [
+        ("FailedMount", 'configmap "web" not found', "spec.volumes"),
+        ("FailedCreatePodSandBox", "the docker runtime does not support hostUsers: false", "another runtime"),
+        ("FailedCreatePodSandBox", "listen tcp4 0.0.0.0:80: bind: address already in use", "hostPort"),
+        ("FailedCreatePodSandBox", "no available IPv4 addresses on this network", "network of the node"),
+    ],
+)
+def test_only_a_failed_volume_is_blamed_on_volumes(reason: str, message: str, advice: str) -> None:
+    assert advice in remedy(reason, message)

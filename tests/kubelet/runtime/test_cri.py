@@ -74,6 +74,14 @@ async def test_it_passes_the_conformance_suite(promise: Promise, kit: Kit) -> No
     await promise(kit)
 
 
+async def test_pods_start_after_the_image_of_sandboxes_was_removed(kit: Kit, runtime: CriRuntime) -> None:
+    await runtime.start(lambda uid: None)
+    [name] = [name for image in await runtime.images() for name in image.names if "pause:" in name]
+    await runtime.remove_image(name)
+    await sandbox(kit)
+    await wait_for(kit, await run(kit), State.RUNNING)
+
+
 async def test_a_restarted_kubelet_adopts_its_own_pods_alone(kit: Kit, tmp_path: Path, socket: Path) -> None:
     from orchestrator.kubelet.runtime.cri.runtime import CriRuntime
 

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.kubelet.runtime.docker import pause
 from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions, SandboxConfig, State
@@ -127,6 +128,13 @@ async def test_a_sandbox_that_was_disconnected_is_not_ready(kit: Kit) -> None:
     assert not (await kit.runtime.observe(UID)).sandbox.ready
     await kit.runtime.remove_pod(UID)
     assert await kit.runtime.pods() == []
+
+
+async def test_pods_start_after_the_image_of_sandboxes_was_removed(kit: Kit) -> None:
+    await kit.runtime.start(lambda uid: None)
+    await asyncio.to_thread(subprocess.run, ["docker", "rmi", "--force", pause.IMAGE], check=True)
+    await sandbox(kit)
+    await wait_for(kit, await run(kit), State.RUNNING)
 
 
 async def test_containers_share_the_address_of_their_pod(kit: Kit) -> None:

@@ -91,6 +91,8 @@ class CriRuntime:
         self._mirrors = mirrors or {}
         self._ipv6 = ipv6
         self._version = ""
+        self._sandbox_image = ""
+        self._importing = asyncio.Lock()
         self._limits_pods = False
         self._opened: tuple[Client, View] | None = None
         self._watcher: Watcher | None = None
@@ -132,9 +134,8 @@ class CriRuntime:
 
     async def _prepare(self, status: api.Status) -> None:
         """Provide the network of pods and the image of sandboxes if the runtime has none."""
-        image = containerd.sandbox_image(status.info)
-        if image and await containerd.ensure_sandbox_image(self._client, image):
-            log.info("created the image of sandboxes", image=image)
+        self._sandbox_image = containerd.sandbox_image(status.info)
+        await self._ensure_sandbox_image()
         self.problem = problem_of(status)
         folders = network.folders_of(status.info)
         outdated = self._ipv6 is not None and (folders.configuration / network.FILE).exists()
@@ -196,7 +197,13 @@ class CriRuntime:
     async def observe(self, uid: str) -> RuntimePod | None:
         return next(iter(await self._view.pods(uid)), None)
 
+    async def _ensure_sandbox_image(self) -> None:
+        async with self._importing:
+            if self._sandbox_image and await containerd.ensure_sandbox_image(self._client, self._sandbox_image):
+                log.info("created the image of sandboxes", image=self._sandbox_image)
+
     async def create_sandbox(self, config: SandboxConfig) -> Sandbox:
+        await self._ensure_sandbox_image()  # A prune of images may have removed it.
         folder = self._root / config.pod_uid
         size, group = config.sharing.size if self._limits_pods else None, ""
         if size is not None:

@@ -81,7 +81,7 @@ class Engine:
                     raise RuntimeFailure("RemoveFailed", "the connection to the Docker engine was closed")
                 try:
                     for name in networks:
-                        await aiodocker.networks.DockerNetwork(docker, name).disconnect({"Container": sandbox_id})
+                        await docker._query_json(f"networks/{name}/disconnect", "POST", data={"Container": sandbox_id})
                 except aiodocker.DockerError:  # For example, the host's network cannot be left in this way.
                     await sandbox.delete(force=True, v=True)
                     return

@@ -18,6 +18,7 @@ LOADED = "Loaded image"
 
 if TYPE_CHECKING:
     import aiodocker
+    from aiodocker.containers import DockerContainer
     from aiodocker.types import JSONValue
 
 
@@ -116,6 +117,19 @@ async def load(docker: aiodocker.Docker, archive: AsyncIterator[bytes]) -> list[
 async def remove(docker: aiodocker.Docker, name: str) -> None:
     with engine("RemoveFailed"):
         await docker.images.delete(name)
+
+
+async def create_from_pause(docker: aiodocker.Docker, spec: dict[str, Any], name: str | None = None) -> DockerContainer:
+    """Create a container with the image of sandboxes. The image is made again if it was removed, as by a prune."""
+    import aiodocker
+
+    try:
+        return await docker.containers.create(spec, name=name)
+    except aiodocker.DockerError as refusal:
+        if refusal.status != 404:
+            raise
+    await ensure_pause(docker)
+    return await docker.containers.create(spec, name=name)
 
 
 async def ensure_pause(docker: aiodocker.Docker) -> None:

@@ -6,6 +6,7 @@ import os
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.kubelet.runtime.docker.engine import engine
+from orchestrator.kubelet.runtime.docker.images import create_from_pause
 from orchestrator.kubelet.runtime.docker.pause import IMAGE
 from orchestrator.kubelet.runtime.docker.session import DockerSession
 from orchestrator.kubelet.runtime.docker.tool import SYSTEM, mount
@@ -32,7 +33,7 @@ async def open_localhost(docker: aiodocker.Docker, sandbox_id: str, port: int) -
         "HostConfig": host,
     }
     with engine("PortForwardFailed"):
-        made = await docker.containers.create(spec)
+        made = await create_from_pause(docker, spec)
         try:
             stream = made.attach(stdin=True, stdout=True)
             await stream._init()

@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from orchestrator.kubelet.runtime.docker.engine import Engine, disconnect, engine
-from orchestrator.kubelet.runtime.docker.images import ensure_pause
 from orchestrator.kubelet.runtime.docker.reading import is_sandbox, networks
 from orchestrator.kubelet.runtime.docker.specification import OWNER
 from orchestrator.kubelet.runtime.docker.tool import remove_tree, removed_here
@@ -56,7 +55,6 @@ async def remove_trees(used: Engine, folders: Sequence[Path]) -> None:
     for folder in folders:
         if not await asyncio.to_thread(removed_here, folder):
             async with _connected(used) as docker:
-                await ensure_pause(docker)
                 await remove_tree(docker, folder)
 
 

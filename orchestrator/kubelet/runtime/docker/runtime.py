@@ -271,7 +271,7 @@ class DockerRuntime:
             await asyncio.to_thread(pod_group.make_group, config.pod_uid, size)
         spec = specification.sandbox_spec(self._owner, config, self._network, grouped=size is not None)
         with engine("SandboxFailed"):
-            made = await self._docker.containers.create(spec, name=name)
+            made = await images.create_from_pause(self._docker, spec, name)
             try:
                 async with self._engine.joining():
                     await made.start()

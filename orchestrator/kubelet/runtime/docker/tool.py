@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.kubelet.runtime.docker.engine import engine
+from orchestrator.kubelet.runtime.docker.images import create_from_pause
 from orchestrator.kubelet.runtime.docker.pause import IMAGE
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ExecResult
@@ -53,7 +54,7 @@ async def run_tool(
     spec["NetworkDisabled"] = True
     with engine("ToolFailed"):
         async with asyncio.timeout(TOOL_SECONDS):
-            made = await docker.containers.create(spec)
+            made = await create_from_pause(docker, spec)
             try:
                 await made.start()
                 code = int((await made.wait())["StatusCode"])

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.kubelet.runtime.docker.engine import engine
+from orchestrator.kubelet.runtime.docker.images import create_from_pause
 from orchestrator.kubelet.runtime.docker.pause import IMAGE
 
 if TYPE_CHECKING:
@@ -28,7 +29,7 @@ async def unpack(docker: aiodocker.Docker, image: str, folder: Path) -> None:
         source = await docker.containers.create({"Image": image, "Cmd": NEVER_RUN})
         try:
             host: dict[str, Any] = {"Binds": [f"{folder}:{TARGET}"], "NetworkMode": "none"}
-            target = await docker.containers.create({"Image": IMAGE, "Cmd": NEVER_RUN, "HostConfig": host})
+            target = await create_from_pause(docker, {"Image": IMAGE, "Cmd": NEVER_RUN, "HostConfig": host})
             try:
                 async with docker._query(f"containers/{source.id}/export", timeout=None) as exported:
                     pieces = exported.content.iter_chunked(PIECE_BYTES)
