@@ -332,3 +332,15 @@ async def test_an_invalid_schedule_starts_nothing_and_causes_an_event() -> None:
         await s.settle(300.0)
         assert await s.objects(JOBS) == []
         assert await count_events(s, "UnparseableSchedule") == 1
+
+
+@pytest.mark.parametrize("behind", [0.0005, 20.0], ids=["timer rounded down", "clock set back"])
+async def test_jobs_start_although_the_timer_fires_early_by_the_wall_clock(behind: float) -> None:
+    async with stage() as s:
+        await s.play(CronJobs)
+        await s.client.create(CRONJOBS, cronjob())
+        await s.settle()
+        wall = s.system.clock.time
+        s.system.clock.time = lambda: wall() - behind
+        await s.settle(150)
+        assert len(await s.objects(JOBS)) == 2

@@ -16,7 +16,7 @@ from orchestrator.client.kinds import CRONJOBS, JOBS
 from orchestrator.client.protocol import Request
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
-from orchestrator.controllers.jobs.cronjob_plan import Event, Plan, Snapshot, as_seen, make_job, plan
+from orchestrator.controllers.jobs.cronjob_plan import DELTA_SECONDS, Event, Plan, Snapshot, as_seen, make_job, plan
 from orchestrator.controllers.jobs.schedule import Schedule, ScheduleError, schedule_of
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys, owner_keys
@@ -67,7 +67,8 @@ class CronJobs(Controller, kind=CRONJOBS):
         memory, owned = self._remember(key, cron, now), jobs.by_owner(cron.uid)
         seen = {job.uid: job.facts(as_seen) for job in owned}
         if cron.revision == memory.revision and now < memory.due and seen == memory.jobs:
-            return DONE  # the cache shows what the last reconcile wrote; the queue holds the key until it is due
+            # The cache shows what the last reconcile wrote, or the timer fired early by the wall clock.
+            return DONE if memory.due == math.inf else requeue_after(max(memory.due - now, DELTA_SECONDS))
         memory.revision, memory.jobs = 0, seen
         schedule = cron.facts(schedule_or_error)
         snapshot = Snapshot(
