@@ -79,6 +79,7 @@ class Session:
         self._actor = actor
         self.frames: asyncio.Queue[Output | Finished] = asyncio.Queue()
         self._credit = asyncio.Semaphore(INPUT_CREDIT)
+        self._taken = 0
         self._ended = asyncio.Event()
         self._sink: Ref[Any] | None = None
         self._session: Ref[Any] | None = None
@@ -115,12 +116,15 @@ class Session:
         await self.sink.ask(Follow(opened.session), OPEN_SECONDS)
 
     async def next(self) -> Output | Finished:
-        """The next frame of output. Returns its credit to the sender, unless that has ended."""
+        """The next frame of output. The sender gets its credit back when half is used, unless it has ended."""
         frame = await self.frames.get()
         if isinstance(frame, Finished):
             self._session = None
         elif self._session is not None and not self._ended.is_set():
-            self._session.tell_nowait(Credit(1))
+            self._taken += 1
+            if self._taken >= OUTPUT_CREDIT // 2:
+                self._session.tell_nowait(Credit(self._taken))
+                self._taken = 0
         return frame
 
     async def write(self, data: bytes) -> None:
