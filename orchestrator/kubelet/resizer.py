@@ -172,7 +172,11 @@ class Resizer:
         """End the resize when all running containers have what was granted. Forget it when that is also what the spec
         asks for."""
         resize, observed = _resize(record), record.observed
-        if not _is_done(record, pod=observed.sandbox is not None and observed.sandbox.ready):
+        if not observed.containers and (reported := _reported_running(record)):
+            # The kubelet has just started, and has not asked the runtime about this pod yet.
+            if not is_done(resize, [*reported, WHOLE]):
+                return
+        elif not _is_done(record, pod=observed.sandbox is not None and observed.sandbox.ready):
             return
         if resize.progress is not None:
             generation, resize.progress = resize.progress.generation, None
@@ -186,6 +190,13 @@ def _is_done(record: Record, *, pod: bool) -> bool:
     observed = record.observed
     running = [name for name in observed.containers if observed.running(name)]
     return is_done(_resize(record), [*running, WHOLE] if pod else running)
+
+
+def _reported_running(record: Record) -> list[str]:
+    """The containers that run according to the pod's status."""
+    status = record.pod().status
+    listed = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
+    return [one["name"] for one in listed if "running" in (one.get("state") or {})]
 
 
 def _used(figures: ContainerFigures) -> int:

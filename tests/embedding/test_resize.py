@@ -111,3 +111,15 @@ async def test_what_a_smaller_pod_frees_is_scheduled() -> None:
         await cluster.apply(pod("b", "2"))
         await resize(cluster, "a", "1")
         await cluster.wait("pod/b", "Ready")
+
+
+async def test_a_resize_that_a_new_kubelet_finds_is_carried_out() -> None:
+    policy = [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}]
+    async with Cluster(nodes=1, cpu="4", memory="8Gi", clock="virtual") as cluster:
+        await cluster.apply(pod("a", "1", resizePolicy=policy))
+        await cluster.wait("pod/a", "Ready")
+        await cluster.faults.partition("node-1")
+        await resize(cluster, "a", "2")
+        assert await cluster.faults.kill("nodes/node-1")
+        await cluster.faults.heal()
+        await cluster.wait("pod/a", has("2", restarts=1))

@@ -107,11 +107,15 @@ def _phase(state: Shown) -> tuple[State, int, str]:
     return State.EXITED, code, "OOMKilled" if state.get("OOMKilled") else ""
 
 
-def read_figures(name: str, stats: Shown, started_at: float) -> ContainerFigures:
+def read_figures(name: str, stats: Shown | None, started_at: float) -> ContainerFigures | None:
+    """None if the container is gone: the engine answers with zeros if it has ended, with nothing if it was removed."""
+    stats = stats or {}
     memory = stats.get("memory_stats") or {}
     cache = (memory.get("stats") or {}).get("inactive_file", 0)
     cpu = int(((stats.get("cpu_stats") or {}).get("cpu_usage") or {}).get("total_usage") or 0)
     used = int(memory.get("usage") or 0)
+    if not cpu and not used:
+        return None
     return ContainerFigures(name, cpu, max(used - int(cache), 0), started_at, _details(stats, used))
 
 
