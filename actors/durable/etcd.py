@@ -159,11 +159,16 @@ class EtcdSession:
         return holders
 
     async def release(self, keys: Sequence[str]) -> None:
-        """Give up claims."""
+        """Give up claims. Only those of this lease: before a lost call is repeated, others may have taken the keys."""
         lease = self._lease
         for start in range(0, len(keys), MAX_OPERATIONS):
-            names = [self._key("claims", key) for key in keys[start : start + MAX_OPERATIONS]]
-            await self._write(lease, [{"request_delete_range": {"key": name}} for name in names])
+            operations = []
+            for key in keys[start : start + MAX_OPERATIONS]:
+                name = self._key("claims", key)
+                own = {"key": name, "target": "LEASE", "result": "EQUAL", "lease": lease}
+                attempt = {"compare": [own], "success": [{"request_delete_range": {"key": name}}]}
+                operations.append({"request_txn": attempt})
+            await self._write(lease, operations)
 
     # States
 

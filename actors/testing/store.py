@@ -131,7 +131,9 @@ class MemorySession:
         """Give up claims."""
         await self._call()
         for key in keys:
-            del self._store.claims[key]
+            holder = self._store.claims.get(key)
+            if holder is not None and holder.node == self._node:
+                del self._store.claims[key]
 
     async def load(self, keys: Sequence[str]) -> list[Stored]:
         """The state of each of ``keys`` and the events after it."""
@@ -154,11 +156,11 @@ class MemorySession:
             self._store.end(self._node)
 
     async def _call(self, *, leased: bool = True) -> None:
-        """A round trip. The call takes effect after it, unless the lease is over."""
-        store = self._store
+        """A round trip. The call takes effect after it, unless the lease under which it began is over."""
+        store, lease = self._store, self._lease
         await asyncio.sleep(store.delay())
         if self._node in store.cut:
             raise StoreFailed("in memory", f"{self._node} cannot reach it")
         store.expire()
-        if leased and store.leases.get(self._node, (None,))[0] is not self._lease:
+        if leased and store.leases.get(self._node, (None,))[0] is not lease:
             raise LeaseLost("in memory", f"the lease of {self._node} is over")

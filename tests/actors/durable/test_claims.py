@@ -215,3 +215,18 @@ async def test_asks_that_a_stopping_system_has_not_handled_go_to_the_next_holder
             await asyncio.sleep(2.5)
         assert sorted(await asyncio.gather(*asks)) == list(range(1, 11))
         assert await ann.ask(Where()) == "a"
+
+
+async def test_a_call_that_began_under_an_earlier_lease_has_no_effect() -> None:
+    store = SharedMemoryStore()
+    session = store.session("a")
+    await session.open()
+    store.seconds = 2.0
+    late = asyncio.create_task(session.release(["key"]))
+    await asyncio.sleep(1.0)
+    store.seconds = 0.0
+    await session.open()
+    await session.claim(["key"], "")
+    with pytest.raises(StoreFailed, match="lease of a is over"):
+        await late
+    assert store.claims["key"].node == "a"

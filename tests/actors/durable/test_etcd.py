@@ -97,6 +97,8 @@ async def test_a_key_has_one_holder(session: EtcdSession, url: str) -> None:
     assert [holder.node for holder in await other.claim(keys, "")] == ["a", "b"] * 75
     await session.release(keys[:1])
     assert await other.claim(keys[:3], "") == [Holder("b"), Holder("b"), Holder("a", "tcp://a:1")]
+    await session.release(keys[:1])  # again, as after a lost answer
+    assert await session.claim(keys[:1], "") == [Holder("b")]
     await other.close()
     assert {holder.node for holder in await session.claim(keys, "")} == {"a"}
 
