@@ -9,7 +9,7 @@ from orchestrator.kubelet.container_status import ERROR_SHOWN_SECONDS
 from orchestrator.kubelet.executor import Executor
 from orchestrator.kubelet.phase import is_terminal
 from orchestrator.kubelet.plan import plan_pod
-from orchestrator.kubelet.probe import has_probes
+from orchestrator.kubelet.probe import has_exec_probes, has_probes
 from orchestrator.kubelet.probes import Probes
 from orchestrator.kubelet.record import Record
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -62,11 +62,16 @@ class Driver:
     async def probe(self, record: Record) -> bool:
         """Run only the due probes of a stable pod. False if the pod must be driven instead."""
         now = self._clock.time()
-        if self._runtime.waits or not record.probed or record.again or record.finished:
+        if not record.probed or record.working or record.again or record.finished:
             return False
         if record.plan_at is not None and record.plan_at <= now:
             return False
-        wake_at = await self._probes.recheck(record, now)
+        if not self._runtime.waits:
+            wake_at = await self._probes.recheck(record, now)
+        elif self._probes.waits and not any(map(has_exec_probes, record.probed)):
+            _, wake_at = await self._probes.run(record, now)
+        else:  # A command would fail with the runtime, so the runtime is asked about the pod first.
+            return False
         if wake_at is None:
             return False
         record.wake_at = wake_at if record.plan_at is None else min(wake_at, record.plan_at)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+from collections.abc import AsyncIterator
 
 from orchestrator.kubelet.grpc_health import is_serving
 from orchestrator.kubelet.hook import Commands
@@ -13,7 +15,12 @@ from orchestrator.kubelet.prober import Answer
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 
 MAX_PROBES = 64
-"""Probes that run at once on one node. Others wait, which counts towards their timeout."""
+"""Probes that run at once on one node. Others wait, which does not count towards their timeout."""
+MAX_COMMAND_STARTS = 4
+"""Exec probes that start at once. A start takes a container runtime some 50 ms of CPU time, so in a crowd, as after a
+restart of the kubelet, all would time out."""
+COMMAND_START_SECONDS = 0.5
+"""After this time a command counts as started, so that slow commands do not hold up the others."""
 
 
 class NetworkProber:
@@ -24,16 +31,27 @@ class NetworkProber:
         self._runtime = runtime
         self._host = host
         self._slots = asyncio.Semaphore(MAX_PROBES)
+        self._starts = asyncio.Semaphore(MAX_COMMAND_STARTS)
 
     async def ask(self, container: Container, kind: Kind, probe: Probe, *, container_id: str, ip: str) -> Answer:
         seconds = float(max(probe.timeout_seconds, 1))
+        turn = contextlib.nullcontext() if probe.exec is None else self._turn_to_start()
         try:
-            async with asyncio.timeout(seconds), self._slots:
+            async with turn, self._slots, asyncio.timeout(seconds):
                 return await self._ask(container, probe, container_id, ip or self._host, seconds)
         except TimeoutError:
             return Answer(False, f"no answer within {seconds:g}s")
         except (OSError, RuntimeFailure, ValueError) as failure:
             return Answer(False, str(failure))
+
+    @contextlib.asynccontextmanager
+    async def _turn_to_start(self) -> AsyncIterator[None]:
+        """Hold a slot until the command ends, but for at most ``COMMAND_START_SECONDS``."""
+        await self._starts.acquire()
+        with contextlib.ExitStack() as slot:
+            slot.callback(self._starts.release)
+            slot.callback(asyncio.get_running_loop().call_later(COMMAND_START_SECONDS, slot.close).cancel)
+            yield
 
     async def _ask(self, container: Container, probe: Probe, container_id: str, ip: str, seconds: float) -> Answer:
         if probe.exec is not None:

@@ -64,6 +64,10 @@ def has_probes(container: Container) -> bool:
     )
 
 
+def has_exec_probes(container: Container) -> bool:
+    return any(probe.exec is not None for kind in Kind if (probe := probe_of(container, kind)) is not None)
+
+
 def begin(container: Container, started_at: float, *, ready: bool = False, started: bool = False) -> Probing:
     """The initial state for a container started at ``started_at``. ``ready`` and ``started``: it was so before."""
     rounds = tuple(

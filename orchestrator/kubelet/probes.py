@@ -19,7 +19,7 @@ from orchestrator.kubelet.runtime.runtime import State
 class Probes:
     """One per kubelet."""
 
-    __slots__ = ("_clock", "_poke", "_prober", "_report", "_spawn")
+    __slots__ = ("_asking", "_clock", "_poke", "_prober", "_report", "_spawn")
 
     def __init__(self, prober: Prober, reporter: Reporter, clock: Clock, *, spawn: Spawn, poke: Poke) -> None:
         self._prober = prober
@@ -27,6 +27,13 @@ class Probes:
         self._clock = clock
         self._spawn = spawn
         self._poke = poke
+        self._asking: dict[tuple[str, probe.Kind], None] = {}
+        """The probes under way, by container id and kind."""
+
+    @property
+    def waits(self) -> bool:
+        """Whether probes take time, and so run in the background."""
+        return self._prober.waits
 
     async def run(self, record: Record, now: float) -> tuple[bool, float | None]:
         """Run the due probes. Returns whether the state of a container changed, and the time of the next probe.
@@ -94,7 +101,9 @@ class Probes:
         if self._prober.waits:
             memory.probing = probe.running_now(memory.probing, due, now)
             for one in due:
-                self._spawn(self._ask_later(record, container, seen, one), f"{one.kind} probe {record.title}")
+                if (seen.id, one.kind) not in self._asking:
+                    self._asking[seen.id, one.kind] = None
+                    self._spawn(self._ask_later(record, container, seen, one), f"{one.kind} probe {record.title}")
             return False
         changed = False
         for one in due:
@@ -108,9 +117,12 @@ class Probes:
         return await self._prober.ask(container, due.kind, due.probe, container_id=seen.id, ip=ip)
 
     async def _ask_later(self, record: Record, container: Container, seen: Seen, due: Due) -> None:
-        answer = await self._ask(record, container, seen, due)
-        if record.observed.of(container.name).attempt == seen.attempt:
-            self._answered(record, container, due, answer)
+        try:
+            answer = await self._ask(record, container, seen, due)
+        finally:
+            del self._asking[seen.id, due.kind]
+        current = record.observed.of(container.name).attempt == seen.attempt
+        if current and self._answered(record, container, due, answer):
             self._poke(record.uid)
 
     def _answered(self, record: Record, container: Container, due: Due, answer: Answer) -> bool:

@@ -21,7 +21,7 @@ from orchestrator.kubelet.heartbeats import Heartbeats
 from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.materials import BareMaterials
 from orchestrator.kubelet.node import NodeConfig
-from orchestrator.kubelet.prober import SimulatedProber
+from orchestrator.kubelet.prober import Answer
 from orchestrator.kubelet.registrations import Registrations
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -43,6 +43,7 @@ class SlowRuntime(SimulatedRuntime):
         self.starts = asyncio.Semaphore(1)
         self.problem = ""
         self.created: list[str] = []
+        self.observed = 0
         self.tell: Notify
 
     async def start(self, notify: Notify) -> None:
@@ -62,6 +63,7 @@ class SlowRuntime(SimulatedRuntime):
 
     async def observe(self, uid: str) -> RuntimePod | None:
         self._check()
+        self.observed += 1
         return await super().observe(uid)
 
     async def pods(self) -> list[RuntimePod]:
@@ -85,10 +87,10 @@ class Node:
         self.runtime = runtime
         self.clock = clock
 
-    async def create(self, *names: str, image: str = "nginx:1") -> None:
+    async def create(self, *names: str, image: str = "nginx:1", **fields: Any) -> None:
         for name in names:
             uid = f"{name:0<8}-0000-4000-8000-000000000000"
-            await self.client.create(PODS, manifest(container(image=image), name=name, uid=uid))
+            await self.client.create(PODS, manifest(container(image=image, **fields), name=name, uid=uid))
 
     async def restarts(self, name: str) -> int:
         status = (await self.client.get(PODS, name, "default"))["status"]
@@ -105,8 +107,25 @@ class Node:
         return found["status"], found["message"]
 
 
+class SlowProber:
+    waits = True
+    seconds = 0.1
+    healthy = True
+    asked = 0
+
+    async def ask(self, *probe: Any, **place: str) -> Answer:
+        self.asked += 1
+        await asyncio.sleep(self.seconds)
+        return Answer(self.healthy)
+
+
 @pytest.fixture
-async def node() -> AsyncIterator[Node]:
+def prober() -> SlowProber:
+    return SlowProber()
+
+
+@pytest.fixture
+async def node(prober: SlowProber) -> AsyncIterator[Node]:
     async with System(seed=1) as system:
         clock = LoopClock()
         api = FakeApi()
@@ -118,7 +137,6 @@ async def node() -> AsyncIterator[Node]:
         world = SimulatedWorld(clock, random.Random(1), Behaviours((CRASH,)))
         runtime = SlowRuntime(world)
         shared = (Recorder(None), Registrations(), Heartbeats(clock))
-        prober = SimulatedProber(runtime)
         own, config = SkewedClock(clock), NodeConfig("node-1")
         await system.spawn(
             lambda: Kubelet(client, config, runtime, prober, BareMaterials(), *shared, own),
@@ -207,3 +225,21 @@ async def test_the_first_pods_of_a_burst_run_before_the_last_have_a_sandbox(node
     await asyncio.sleep(10 * START_SECONDS)
     assert len(node.runtime.created) < 20
     assert await node.restarts(node.runtime.created[0]) == 0
+
+
+async def test_probes_cost_the_runtime_nothing_until_one_fails(node: Node, prober: SlowProber) -> None:
+    await node.create("web", livenessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 10, "failureThreshold": 2})
+    await asyncio.sleep(3 * START_SECONDS)
+    node.runtime.observed = prober.asked = 0
+    await asyncio.sleep(100)
+    assert (prober.asked, node.runtime.observed) == (10, 0)
+    prober.healthy = False
+    await asyncio.sleep(25)
+    assert await node.restarts("web") == 1
+
+
+async def test_a_probe_is_not_started_again_while_it_runs(node: Node, prober: SlowProber) -> None:
+    prober.seconds = 30
+    await node.create("web", readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1})
+    await asyncio.sleep(50)
+    assert prober.asked == 2
