@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONTROLLERREVISIONS, PERSISTENTVOLUMECLAIMS, PODS, STATEFULSETS
 from orchestrator.controllers.workloads.statefulset import StatefulSets
@@ -161,6 +163,32 @@ async def test_with_when_deleted_delete_claims_are_deleted_with_the_set() -> Non
         await s.settle()
         (claim,) = await s.objects(PERSISTENTVOLUMECLAIMS)
         assert claim["metadata"]["ownerReferences"][0]["kind"] == "StatefulSet"
+
+
+@pytest.mark.parametrize(
+    ("stated", "taken"),
+    [
+        ({"apiVersion": "v1", "kind": "Pod", "name": "backup", "uid": "1"}, True),
+        ({"apiVersion": "v1", "kind": "ConfigMap", "name": "keeper", "uid": "1", "controller": True}, False),
+        ({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "web", "uid": "1"}, False),
+    ],
+    ids=["another owner", "another controller", "an earlier set"],
+)
+async def test_the_retention_policy_respects_other_owners_of_a_claim(stated: Object, taken: bool) -> None:
+    async with stage() as s:
+        await s.play(StatefulSets)
+        made = await s.client.create(STATEFULSETS, statefulset(1, volumeClaimTemplates=[CLAIM]))
+        await s.settle()
+        await s.client.patch(
+            PERSISTENTVOLUMECLAIMS, "data-web-0", "default", {"metadata": {"ownerReferences": [stated]}}
+        )
+        policy = {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}}
+        await s.client.patch(STATEFULSETS, "web", "default", {"spec": policy})
+        await s.settle()
+        (claim,) = await s.objects(PERSISTENTVOLUMECLAIMS)
+        own = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "web", "uid": made["metadata"]["uid"]}
+        own |= {"controller": True, "blockOwnerDeletion": True}
+        assert claim["metadata"]["ownerReferences"] == ([stated, own] if taken else [stated])
 
 
 async def test_an_update_replaces_pods_from_the_highest_and_waits_for_each() -> None:

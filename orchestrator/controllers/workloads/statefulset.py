@@ -32,6 +32,7 @@ from orchestrator.controllers.workloads.revision_writer import SyncedHistory, sy
 from orchestrator.controllers.workloads.statefulset_plan import Plan, Snapshot, by_ordinal, plan
 from orchestrator.controllers.workloads.statefulset_pod import (
     claim_name,
+    claim_owners,
     claim_references,
     claim_templates,
     facts,
@@ -41,8 +42,6 @@ from orchestrator.controllers.workloads.statefulset_pod import (
     set_selector,
 )
 from orchestrator.controllers.workloads.statefulset_status import status_of
-
-OWNED_CLAIM_KINDS = frozenset(("StatefulSet", "Pod"))
 
 
 class StatefulSets(Controller, kind=STATEFULSETS):
@@ -83,7 +82,9 @@ class StatefulSets(Controller, kind=STATEFULSETS):
         mine = [*claimed.mine, *claimed.adopt]
         snapshot = Snapshot(wanted, by_ordinal(owner.name, mine), current, update, self.now())
         planned = Plan() if owner.deleting else plan(snapshot)
-        await self._update_claim_owners(key, owner, snapshot)
+        # A pod that is scaled away must own its claims before it is deleted.
+        if not owner.deleting and (failure := await self._update_claim_owners(key, owner, snapshot)):
+            return await self._write_status(key, owner, planned, failure, snapshot, synced.collisions)
         failure = await self._perform_plan(key, owner, planned, claimed, synced, snapshot)
         await truncate(self, key, owner, synced, [current, *(view.labels.get(HASH_LABEL, "") for view in mine)])
         return await self._write_status(key, owner, planned, failure, snapshot, synced.collisions)
@@ -181,8 +182,8 @@ class StatefulSets(Controller, kind=STATEFULSETS):
             self.event(STATEFULSETS, owner, reason, text, warning=bool(failed))
         return next(iter(refused.values()), "")
 
-    async def _update_claim_owners(self, key: str, owner: View, snapshot: Snapshot) -> None:
-        """Set the owner references of claims as the retention policy requires."""
+    async def _update_claim_owners(self, key: str, owner: View, snapshot: Snapshot) -> str:
+        """Set the owners of claims as the retention policy requires. Returns the message of a refusal, or ""."""
         writes: list[Request] = []
         for number, view in snapshot.pods.items():
             condemned = number not in snapshot.wanted.ordinals
@@ -190,9 +191,9 @@ class StatefulSets(Controller, kind=STATEFULSETS):
             for template in claim_templates(owner):
                 held = self.cache(PERSISTENTVOLUMECLAIMS).get(owner.namespace, claim_name(template, owner.name, number))
                 if held is not None:
-                    writes += _set_claim_owners(held, references)
-        if writes:
-            await self.write(key, PERSISTENTVOLUMECLAIMS, writes)
+                    writes += _set_claim_owners(held, references, owner, view)
+        refused = refusals(await self.write(key, PERSISTENTVOLUMECLAIMS, writes)) if writes else []
+        return next((message for _, reason, message in refused if reason != "NotFound"), "")
 
     # -- status ---------------------------------------------------------------------------------------------------
 
@@ -214,17 +215,16 @@ def _is_claim_of(owner: View, name: str) -> Iterable[bool]:
         yield ordinal(f"{template['metadata']['name']}-{owner.name}", name) is not None
 
 
-def _set_claim_owners(held: View, references: list[Object]) -> list[Request]:
-    """The write that replaces StatefulSet and Pod owners of a claim with ``references``."""
+def _set_claim_owners(held: View, references: list[Object], owner: View, of_pod: View) -> list[Request]:
+    """The write that gives a claim the owners that it should have, if it has others."""
     stated = held.metadata.get("ownerReferences") or []
-    others = [one for one in stated if one.get("kind") not in OWNED_CLAIM_KINDS]
-    plain = [{name: one.get(name) for name in ("apiVersion", "kind", "name", "uid")} for one in stated]
-    if [one for one in plain if one["kind"] in OWNED_CLAIM_KINDS] == references:
+    owners = claim_owners(stated, references, owner, of_pod)
+    if owners == stated:
         return []
     metadata = {
         "uid": held.uid,
         "resourceVersion": str(held.revision),
-        "ownerReferences": [*others, *references] or None,
+        "ownerReferences": owners or None,
     }
     change = {"metadata": metadata}
     return [patch(PERSISTENTVOLUMECLAIMS, held.name, held.namespace, change, want=Want.REVISION)]

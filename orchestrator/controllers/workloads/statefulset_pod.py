@@ -9,6 +9,7 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.client.view import View
+from orchestrator.controllers.machinery.ownership import controller_reference
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
 from orchestrator.controllers.workloads.template import pod_object
 
@@ -130,7 +131,23 @@ def make_claim(owner: View, template: Object, number: int, references: list[Obje
 def claim_references(wanted: SetFacts, owner: View, pod: View | None, *, condemned: bool) -> list[Object]:
     """The owners of a claim under the retention policy: the StatefulSet, the pod that is scaled away, or none."""
     if wanted.delete_when_scaled and condemned and pod is not None:
-        return [{"apiVersion": "v1", "kind": "Pod", "name": pod.name, "uid": pod.uid}]
+        return [controller_reference(pod)]
     if wanted.delete_when_deleted:
-        return [{"apiVersion": "apps/v1", "kind": "StatefulSet", "name": owner.name, "uid": owner.uid}]
+        return [controller_reference(owner)]
     return []
+
+
+def claim_owners(stated: list[Object], references: list[Object], owner: View, pod: View) -> list[Object]:
+    """The ``stated`` owners of a claim, with ``references`` in place of the StatefulSet and its pod.
+
+    The retention policy does not apply to a claim that another object controls, or that belongs to an earlier
+    StatefulSet or pod of the same name.
+    """
+    uids = {("StatefulSet", owner.name): owner.uid, ("Pod", pod.name): pod.uid}
+    own = [one for one in stated if (one["kind"], one["name"]) in uids]
+    others = [one for one in stated if one not in own]
+    if any(one["uid"] not in uids.values() for one in own):
+        return stated
+    if any(one.get("controller") for one in others):
+        return others
+    return stated if own == references else [*others, *references]
