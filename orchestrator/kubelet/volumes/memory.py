@@ -39,7 +39,7 @@ def make_memory(folder: Path, size_bytes: int, group: int | None, shared_memory:
         return
     folder.mkdir(parents=True, exist_ok=True)  # The directory of an earlier mount remains after a reboot.
     if os.geteuid() == 0:
-        options = f"size={size_bytes},mode=0777"
+        options = f"size={size_bytes},mode=1777"
         command = ["mount", "-t", "tmpfs", "-o", options, "podium", str(folder)]
         if subprocess.run(command, capture_output=True, timeout=COMMAND_SECONDS).returncode == 0:
             if group is not None:
@@ -51,7 +51,7 @@ def make_memory(folder: Path, size_bytes: int, group: int | None, shared_memory:
     uid, name = folder.parts[-3], folder.name
     place = shared_memory / f"podium-{uid}-{name}"
     place.mkdir(exist_ok=True)
-    place.chmod(0o777)
+    place.chmod(0o1777)
     if group is not None:
         own(place, group, read_only=False)
     folder.symlink_to(place)

@@ -41,7 +41,7 @@ def test_without_the_permission_to_mount_the_volume_is_in_shared_memory(
     (folder / "file").write_text("kept")
     make_memory(folder, 1024, None, shared)
     assert (shared / "podium-uid-cache" / "file").read_text() == "kept"
-    assert (shared / "podium-uid-cache").stat().st_mode & 0o777 == 0o777
+    assert (shared / "podium-uid-cache").stat().st_mode & 0o7777 == 0o1777
     assert release_memory(tmp_path / "uid", shared) == [shared / "podium-uid-cache"]
     assert not folder.is_symlink()
 
