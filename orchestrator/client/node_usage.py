@@ -70,6 +70,9 @@ class MachineUsage(msgspec.Struct, frozen=True):
     disk: Disk | None = None
     memory_available_bytes: int | None = None
     """What programs can still get without swapping; None if the system does not tell."""
+    inactive_file_bytes: int = 0
+    """Cached files that are not part of the working set in ``memory_bytes``."""
+    rss_bytes: int = 0
 
 
 class ContainerUsage(msgspec.Struct, frozen=True):

@@ -35,7 +35,14 @@ def _node(usage: NodeUsage, pods: Iterable[Object], moment: str) -> Object:
             made["fs"] = _disk(machine.disk, moment)
             made["runtime"] = {"imageFs": made["fs"], "containerFs": made["fs"]}
     rates = [pod["cpu"]["usageNanoCores"] for pod in pods if "usageNanoCores" in pod.get("cpu", ())]
-    return made | _stats(moment, cpu, memory, sum(rates) if rates or not usage.pods else None)
+    made |= _stats(moment, cpu, memory, sum(rates) if rates or not usage.pods else None)
+    if machine is not None:
+        made["memory"] |= {
+            "availableBytes": max(machine.memory_capacity_bytes - memory, 0),
+            "usageBytes": memory + machine.inactive_file_bytes,
+            "rssBytes": machine.rss_bytes,
+        }
+    return made
 
 
 def _pod(pod: Object, usage: PodUsage | None, rate: Object | None, moment: str) -> Object:
@@ -52,7 +59,10 @@ def _pod(pod: Object, usage: PodUsage | None, rate: Object | None, moment: str) 
     if usage.traffic:
         made["network"] = _network(usage.traffic, moment)
     cpu, memory = (sum(getattr(one, name) for one in usage.containers) for name in ("cpu_nanoseconds", "memory_bytes"))
-    return made | _stats(moment, cpu, memory, sum(cores.values()) if cores else None)
+    made |= _stats(moment, cpu, memory, sum(cores.values()) if cores else None)
+    for name in ("usageBytes", "rssBytes"):
+        made["memory"][name] = sum(one["memory"][name] for one in made["containers"])
+    return made
 
 
 def _volume(usage: VolumeUsage, moment: str) -> Object:
@@ -72,11 +82,14 @@ def _container(usage: ContainerUsage, cores: int | None, moment: str) -> Object:
 
 
 def _stats(moment: str, cpu: int, memory: int, cores: int | None) -> Object:
-    """``cores``: the current rate in nanocores, if it is known."""
+    """``cores``: the current rate in nanocores, if it is known.
+
+    Clients expect all three figures of memory, so the working set stands for those that a runtime does not tell.
+    """
     rate = {} if cores is None else {"usageNanoCores": cores}
     return {
         "cpu": {"time": moment, **rate, "usageCoreNanoSeconds": cpu},
-        "memory": {"time": moment, "workingSetBytes": memory},
+        "memory": {"time": moment, "workingSetBytes": memory, "usageBytes": memory, "rssBytes": memory},
     }
 
 

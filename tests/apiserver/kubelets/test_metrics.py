@@ -38,7 +38,15 @@ USAGE = NodeUsage(
             (Traffic("eth0", received_bytes=7, sent_errors=1),),
         )
     ],
-    MachineUsage(60_000_000_000, 4096, cores=2, memory_capacity_bytes=8192, disk=Disk(100, 40, 50, 10, 4)),
+    MachineUsage(
+        60_000_000_000,
+        4096,
+        cores=2,
+        memory_capacity_bytes=8192,
+        disk=Disk(100, 40, 50, 10, 4),
+        inactive_file_bytes=100,
+        rss_bytes=3000,
+    ),
     (VolumeUsage("u1", "data", "default", "db", Disk(200, 80, 120, 10, 4)),),
 )
 POD: dict[str, Any] = {
@@ -96,7 +104,9 @@ def test_the_summary_has_totals_and_current_rates() -> None:
     assert (pod["cpu"]["usageNanoCores"], pod["cpu"]["usageCoreNanoSeconds"]) == (250_000_000, 2_000_000_000)
     assert pod["containers"][0]["memory"]["rssBytes"] == 512
     assert (pod["network"]["name"], pod["network"]["rxBytes"]) == ("eth0", 7)
-    assert found["node"]["memory"]["workingSetBytes"] == 4096
+    assert pod["memory"]["rssBytes"] == 512
+    memory = {"workingSetBytes": 4096, "usageBytes": 4196, "rssBytes": 3000, "availableBytes": 4096}
+    assert found["node"]["memory"].items() >= memory.items()
     assert found["node"]["fs"]["inodesUsed"] == 6
     [volume] = pod["volume"]
     assert (volume["pvcRef"]["name"], volume["availableBytes"]) == ("db", 80)

@@ -73,6 +73,8 @@ def machine_usage(folder: Path) -> MachineUsage | None:
         started_at=float(words.get("btime", "0")),
         disk=disk_usage(folder),
         memory_available_bytes=int(memory["MemAvailable"].split()[0]) * 1024 if "MemAvailable" in memory else None,
+        inactive_file_bytes=cache * 1024,
+        rss_bytes=int(memory.get("AnonPages", "0").split()[0]) * 1024,
     )
 
 
