@@ -77,6 +77,10 @@ class Storage:
         asked = Range(prefix, after, limit, revision, dict(fields or {}), count_only)
         return await self._ask(self._store.ask(asked, STORE_SECONDS))
 
+    async def stamp(self, prefix: str, fields: Mapping[str, str]) -> RangeReply:
+        """The current stamp of a range, without its values."""
+        return await self._ask(self._store.ask(Range(prefix, fields=dict(fields), stamp_only=True), STORE_SECONDS))
+
     async def commit(self, changes: Sequence[Change]) -> list[Result]:
         """Make independent changes. Returns their results in order."""
         results: list[Result] = []

@@ -80,6 +80,8 @@ class Options(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     precondition_resource_version: str = ""
     at: int = 0
     """Read from the recorded history at this revision. Not a parameter of the Kubernetes API."""
+    unless: tuple[int, int] | None = None
+    """A list leaves out its items if this is still its ``Response.stamp``. Not a parameter of the Kubernetes API."""
 
 
 class Identity(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -138,6 +140,8 @@ class Response(msgspec.Struct, frozen=True, array_like=True, gc=False):
     warnings: tuple[str, ...] = ()
     flow: tuple[str, str] | None = None
     """For a request over HTTPS: the uids of its FlowSchema and its PriorityLevelConfiguration."""
+    stamp: tuple[int, int] | None = None
+    """For a whole list of the present: a value that changes whenever its items do."""
 
 
 class Origin(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -8,6 +8,7 @@ change is durable (written with fsync by a quorum).
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import IntEnum
 from functools import cached_property
 from typing import Any
@@ -148,6 +149,14 @@ class RangeReply(msgspec.Struct, frozen=True, array_like=True):
     more: bool = False
     count: int = 0
     """All keys in the range at that revision, regardless of ``limit``; filtered ones do not count."""
+    stamp: tuple[int, int] | None = None
+    """The answer to ``Range.stamp_only``."""
+
+
+def stamp_of(values: Sequence[Value]) -> tuple[int, int]:
+    """The number of the values of a range and their highest mod revision. Equal stamps mean equal values: a put raises
+    the revision, and deletes alone lower the number."""
+    return len(values), max([value.mod_revision for value in values], default=0)
 
 
 class Refusal(IntEnum):
@@ -175,6 +184,8 @@ class Range(Ask[RangeReply]):
     count_only: bool = False
     before: str = ""
     """Only keys that sort before this one; empty: to the end of the prefix."""
+    stamp_only: bool = False
+    """Reply with ``stamp_of`` the values instead of the values."""
 
 
 class GetReply(msgspec.Struct, frozen=True, array_like=True):

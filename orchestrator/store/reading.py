@@ -9,7 +9,7 @@ from itertools import islice
 
 from orchestrator.store.fields import match
 from orchestrator.store.machine import Machine
-from orchestrator.store.protocol import Get, GetReply, Range, RangeReply, Refusal, Value
+from orchestrator.store.protocol import Get, GetReply, Range, RangeReply, Refusal, Value, stamp_of
 
 
 class Unreadable(Exception):
@@ -44,6 +44,11 @@ def get(machine: Machine, query: Get) -> GetReply:
 
 def read(machine: Machine, query: Range) -> RangeReply:
     """Reads one page of a range. The cost depends on the keys of the page, not on the rest of the range."""
+    page = _read(machine, query)
+    return RangeReply(page.revision, [], page.more, page.count, stamp_of(page.values)) if query.stamp_only else page
+
+
+def _read(machine: Machine, query: Range) -> RangeReply:
     revision = query.revision or machine.revision
     check_revision(machine, revision)
     if query.fields:

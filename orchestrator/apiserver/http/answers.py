@@ -18,6 +18,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Encoded, Object
 from orchestrator.apiserver.http.binary import from_json
 from orchestrator.apiserver.http.jsoncache import JsonCache, ordered
+from orchestrator.apiserver.http.listcache import Entry
 from orchestrator.apiserver.http.negotiation import JSON, PROTOBUF, YAML, MediaType
 from orchestrator.apiserver.http.tables import list_metadata, partial_of, table_of
 from orchestrator.client.protocol import Response
@@ -47,7 +48,13 @@ class View:
 
 
 async def answer(
-    response: Response, view: View, resource: Resource, cache: JsonCache, now: float, blocking: Blocking
+    response: Response,
+    view: View,
+    resource: Resource,
+    cache: JsonCache,
+    now: float,
+    blocking: Blocking,
+    entry: Entry | None = None,
 ) -> web.Response:
     """The HTTP response to a resource request. Large bodies are compressed in a thread, by ``blocking``."""
     headers = {}
@@ -60,7 +67,7 @@ async def answer(
             raise errors.not_acceptable((JSON, YAML, PROTOBUF))
         body = orjson.dumps(document)
     elif response.items is not None:
-        body = await _list(response, view, resource, cache, now)
+        body = await _list(response, view, resource, cache, now, entry)
     elif response.object is not None:
         body = _one(response.object, view, resource, cache, now)
     else:
@@ -127,7 +134,9 @@ def _one(encoded: Encoded, view: View, resource: Resource, cache: JsonCache, now
     return cache.get(encoded, resource.api_version)
 
 
-async def _list(response: Response, view: View, resource: Resource, cache: JsonCache, now: float) -> bytes:
+async def _list(
+    response: Response, view: View, resource: Resource, cache: JsonCache, now: float, entry: Entry | None
+) -> bytes:
     items = response.items or []
     version = view.media.parameters.get("v", "v1")
     metadata = list_metadata(response)
@@ -142,9 +151,16 @@ async def _list(response: Response, view: View, resource: Resource, cache: JsonC
         head = {"kind": "PartialObjectMetadataList", "apiVersion": f"meta.k8s.io/{version}", "metadata": metadata}
         return orjson.dumps(head | {"items": [partial_of(item, version) for item in items]})
     head = {"kind": resource.list_kind, "apiVersion": resource.api_version, "metadata": metadata}
-    custom = isinstance(resource, CustomResource)
-    if custom:
+    if isinstance(resource, CustomResource):
         metadata.setdefault("continue", "")
+    written = (entry and entry.items(response.stamp)) or await _items(items, resource, cache)
+    if entry is not None:
+        entry.keep(response.stamp, written)
+    return b"".join((orjson.dumps(head)[:-1], b',"items":[', written, b"]}"))
+
+
+async def _items(items: list[Encoded], resource: Resource, cache: JsonCache) -> bytes:
+    custom = isinstance(resource, CustomResource)
     # Items of a typed list have no kind and apiVersion: the first two keys of the cached JSON, cut off here.
     skipped = 1 if custom else len(orjson.dumps({"kind": resource.kind, "apiVersion": resource.api_version}))
     written: list[bytes] = []
@@ -153,7 +169,7 @@ async def _list(response: Response, view: View, resource: Resource, cache: JsonC
             await asyncio.sleep(0)
         some = items[start : start + LIST_ITEMS]
         written += [b"{" + cache.get(item, resource.api_version)[skipped:] for item in some]
-    return b"".join((orjson.dumps(head)[:-1], b',"items":[', b",".join(written), b"]}"))
+    return b",".join(written)
 
 
 def status_answer(status: Object, view: View) -> web.Response:

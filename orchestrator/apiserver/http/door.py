@@ -42,6 +42,7 @@ from orchestrator.apiserver.http.definitions import Definitions
 from orchestrator.apiserver.http.deprecations import deprecation_of
 from orchestrator.apiserver.http.identity import Callers
 from orchestrator.apiserver.http.jsoncache import JsonCache
+from orchestrator.apiserver.http.listcache import Entry, ListCache
 from orchestrator.apiserver.http.measures import Requests, actor_lines, level_lines
 from orchestrator.apiserver.http.negotiation import JSON, PROTOBUF, YAML, MediaType, choose
 from orchestrator.apiserver.http.past import AT, check, serve_past
@@ -112,6 +113,7 @@ class HttpDoor(Actor):
         self._port = port
         self._tls = tls
         self._cache = JsonCache()
+        self._lists = ListCache()
         self._requests = Requests()
         self._descriptions: Descriptions | None = None
 
@@ -236,7 +238,10 @@ class HttpDoor(Actor):
         asked = await self._request(request, verb, path, resource)
         if moment is not None:
             asked = at_revision(asked, moment.revision)
-        visit = CURRENT.get()
+        visit, entry = CURRENT.get(), None
+        if verb is Verb.LIST and visit is None and not view.media.as_kind:  # An audit log may record the items.
+            entry = self._lists.entry(asked, resource)
+            asked = asked if entry is None else entry.conditional(asked)
         message = ApiRequest(who, asked) if visit is None else visit.message(who, asked)
         if verb == Verb.WATCH:
             form = WatchForm(resource, view, self._cache, self.context.clock.time)
@@ -248,7 +253,7 @@ class HttpDoor(Actor):
         response = await self.ask(request, message, seconds)
         key = (verb.value, target.group, target.version, target.resource, target.subresource, response.code)
         self._requests.observe(key, self.context.clock.monotonic() - began)
-        made = await self._made(response, view, resource, None if moment is None else moment.at)
+        made = await self._made(response, view, resource, None if moment is None else moment.at, entry)
         deprecated = deprecation_of(resource)
         if deprecated:
             made.headers.add("Warning", f'299 - "{escaped(deprecated)}"')
@@ -259,9 +264,11 @@ class HttpDoor(Actor):
         response: Response = await self._api.ask(call, seconds)
         return response
 
-    async def _made(self, response: Response, view: View, resource: Resource, now: float | None = None) -> web.Response:
+    async def _made(
+        self, response: Response, view: View, resource: Resource, now: float | None = None, entry: Entry | None = None
+    ) -> web.Response:
         now = self.context.clock.time() if now is None else now
-        return await answer(response, view, resource, self._cache, now, self.context.blocking)
+        return await answer(response, view, resource, self._cache, now, self.context.blocking, entry)
 
     def sink(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
         """The factory of the actor that receives the events of a watch."""

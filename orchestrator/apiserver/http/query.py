@@ -59,6 +59,8 @@ FIELDS: dict[str, tuple[str, Callable[[str], Any]]] = {
 
 def options_of(query: Mapping[str, str], kind: str) -> Options:
     """Parse the query. ``kind`` names the options in error messages. Raises BadRequest or Invalid."""
+    if not query:
+        return Options()
     values: dict[str, Any] = {}
     for name, text in query.items():
         known = FIELDS.get(name)

@@ -11,7 +11,7 @@ from orchestrator.apiserver.reads.paging import Page, decode_token, encode_token
 from orchestrator.apiserver.reads.selection import Selection, selection
 from orchestrator.apiserver.storage import COMPACTED_LIST, INEXACT, Storage, encoded_of
 from orchestrator.client.protocol import Response
-from orchestrator.store.protocol import Value
+from orchestrator.store.protocol import Value, stamp_of
 
 PAGE_OF_SELECTED = 1000
 """Keys per read while a limited list searches for matching objects."""
@@ -89,6 +89,12 @@ def _start(call: Call) -> Page:
 
 
 async def _plain(storage: Storage, call: Call, chosen: Selection, page: Page) -> Response:
+    from_now = not page.revision and not page.after
+    if from_now and call.options.unless is not None:
+        current = await storage.stamp(call.prefix, chosen.indexed)
+        if current.stamp == call.options.unless:
+            _not_older(call, current.revision)
+            return Response(200, current.revision, items=[], stamp=current.stamp)
     reply = await storage.range(
         call.prefix,
         after=page.after,
@@ -101,7 +107,7 @@ async def _plain(storage: Storage, call: Call, chosen: Selection, page: Page) ->
     if not chosen.everything:
         items = [item for item in items if chosen.matches(item)]
     if not reply.more:
-        return Response(200, reply.revision, items=items)
+        return Response(200, reply.revision, items=items, stamp=stamp_of(reply.values) if from_now else None)
     token = encode_token(reply.revision, reply.values[-1].key, call.prefix)
     remaining = None if chosen.indexed or not reply.count else reply.count - len(reply.values)
     return Response(200, reply.revision, items=items, continue_token=token, remaining=remaining)

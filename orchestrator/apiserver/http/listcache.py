@@ -1,0 +1,80 @@
+"""Keeps the JSON of long lists that clients ask for again, as pollers do, or many informers after a restart.
+
+It works like a conditional request in HTTP. Each request is still authorized and reads the store, but names the stamp
+of the kept list. While the objects have that stamp, they are not copied from the store to the front end.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import msgspec
+
+from orchestrator.api.custom.definition import CustomResource
+from orchestrator.api.schema import Resource
+from orchestrator.client.protocol import Options, Request, Target
+
+MIN_BYTES = 64 * 1024
+"""Shorter lists are as cheap to read again."""
+MAX_BYTES = 16 * 1024 * 1024
+"""The size of all kept lists. Those that were not asked for the longest are dropped."""
+
+Key = tuple[Target, Options]
+
+
+class Kept(NamedTuple):
+    stamp: tuple[int, int]
+    items: bytes
+    """The JSON of the items, separated by commas."""
+
+
+class ListCache:
+    def __init__(self, limit: int = MAX_BYTES) -> None:
+        self._limit = limit
+        self._kept: dict[Key, Kept] = {}
+        self._bytes = 0
+
+    def entry(self, asked: Request, resource: Resource) -> Entry | None:
+        """None for a list of the past, and for custom objects, which read differently when their definition changes."""
+        if asked.options.at or isinstance(resource, CustomResource):
+            return None
+        key = asked.target, asked.options
+        return Entry(self, key, self._kept.get(key))
+
+    def put(self, key: Key, kept: Kept | None) -> None:
+        self._drop(key)
+        if kept is None or not MIN_BYTES <= len(kept.items) <= self._limit:
+            return
+        self._kept[key] = kept
+        self._bytes += _size(key, kept)
+        while self._bytes > self._limit:
+            self._drop(next(iter(self._kept)))
+
+    def _drop(self, key: Key) -> None:
+        if (kept := self._kept.pop(key, None)) is not None:
+            self._bytes -= _size(key, kept)
+
+
+def _size(key: Key, kept: Kept) -> int:
+    """The key counts too, because clients choose the length of selectors."""
+    return len(kept.items) + len(msgspec.msgpack.encode(key))
+
+
+class Entry(NamedTuple):
+    """The cache's entry for one request. ``kept`` is its content when the request began."""
+
+    cache: ListCache
+    key: Key
+    kept: Kept | None
+
+    def conditional(self, asked: Request) -> Request:
+        if self.kept is None:
+            return asked
+        return msgspec.structs.replace(asked, options=msgspec.structs.replace(asked.options, unless=self.kept.stamp))
+
+    def items(self, stamp: tuple[int, int] | None) -> bytes | None:
+        """The kept items if a response with ``stamp`` confirms them."""
+        return self.kept.items if self.kept is not None and self.kept.stamp == stamp else None
+
+    def keep(self, stamp: tuple[int, int] | None, items: bytes) -> None:
+        self.cache.put(self.key, None if stamp is None else Kept(stamp, items))
