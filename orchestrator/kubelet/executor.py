@@ -149,7 +149,10 @@ class Executor:
                 self._report.warning(record, "BackOff", message, name)
 
     async def _prepare(self, record: Record, step: action.PrepareVolumes) -> None:
-        await self._materials.prepare(record.pod(), self._object(record))
+        obj = self._object(record)
+        if obj and record.observed.failure is None:
+            self._materials.expire()
+        await self._materials.prepare(record.pod(), obj)
         record.observed.volumes_ready = True
         record.observed.failure = None
 

@@ -80,6 +80,9 @@ class FullMaterials:
     def needs_object(self, pod: Pod) -> bool:
         return True
 
+    def expire(self) -> None:
+        self._sources.expire()
+
     async def prepare(self, pod: Pod, obj: Object) -> None:
         logins = partial(self._logins, pod.metadata.namespace, obj["spec"])
         await self._volumes.prepare(pod, obj["spec"], self._place(pod), logins)

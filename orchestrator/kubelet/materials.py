@@ -20,6 +20,9 @@ MAX_QUANTITIES = 1024
 class Materials(Protocol):
     """Methods raise ``RuntimeFailure`` (FailedMount, CreateContainerConfigError) if something is missing."""
 
+    def expire(self) -> None:
+        """Forget cached objects: a new pod must see every change from before its creation."""
+
     async def prepare(self, pod: Pod, obj: Object) -> None:
         """Create or update the pod's volumes. May be called again."""
 
@@ -86,6 +89,9 @@ class BareMaterials:
 
     def needs_object(self, pod: Pod) -> bool:
         return False
+
+    def expire(self) -> None:
+        return None
 
     async def prepare(self, pod: Pod, obj: Object) -> None:
         return None

@@ -58,6 +58,10 @@ class SimulatedMaterials(BareMaterials):
                 return True
         return False
 
+    def expire(self) -> None:
+        if self._sources is not None:
+            self._sources.expire()
+
     async def prepare(self, pod: Pod, obj: Object) -> None:
         for volume in obj["spec"].get("volumes") or () if obj else ():
             if volume["name"].startswith(TOKEN_VOLUME):

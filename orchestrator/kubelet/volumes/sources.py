@@ -28,7 +28,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.certificates import PodCertificates
 
 FRESH_SECONDS = 5.0
-"""Maximum age of a cached object, so that the pods of a rollout share one read."""
+"""Maximum age of a cached object, so that the pods whose volumes are refreshed together share one read."""
 MAX_CACHED = 1024
 """Maximum number of cached objects, and of tokens. The oldest is dropped first."""
 RENEW_SHARE = 0.8
@@ -51,6 +51,10 @@ class Sources:
         self._objects: dict[tuple[str, str, str], tuple[float, Object | None]] = {}
         self._tokens: dict[tuple[str, str, str], tuple[float, Object]] = {}
         self.certificates = PodCertificates(client, clock)
+
+    def expire(self) -> None:
+        """Forget the cached objects, also those whose reads are under way."""
+        self._objects = {}
 
     async def config_map(self, namespace: str, name: str) -> Object | None:
         return await self._get(CONFIGMAPS, namespace, name)
@@ -142,7 +146,8 @@ class Sources:
         return await self._cached((kind.resource, namespace, name), self._client.get(kind, name, namespace))
 
     async def _cached(self, key: tuple[str, str, str], read: Any) -> Object | None:
-        held = self._objects.get(key)
+        objects = self._objects  # ``expire`` may replace it during the read.
+        held = objects.get(key)
         now = self._clock.monotonic()
         if held is not None and now - held[0] < FRESH_SECONDS:
             read.close()
@@ -155,9 +160,9 @@ class Sources:
             found = None
         except TransportError as failure:
             raise RuntimeFailure("FailedMount", str(failure)) from failure
-        if len(self._objects) >= MAX_CACHED:
-            del self._objects[next(iter(self._objects))]
-        self._objects[key] = (now, found)
+        if len(objects) >= MAX_CACHED:
+            del objects[next(iter(objects))]
+        objects[key] = (now, found)
         return found
 
     async def token(self, pod: Pod, *, audience: str, seconds: int) -> str:
