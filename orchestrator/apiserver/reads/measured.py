@@ -43,7 +43,7 @@ class Measurements:
         response = await list_objects(self._storage, about)
         found = await self._figures(call)
         items = [one for one in (_metrics(call, item, found) for item in response.items or ()) if one is not None]
-        return msgspec.structs.replace(response, items=items)
+        return msgspec.structs.replace(response, items=items, stamp=None)  # Usage changes while the objects do not.
 
     async def _one(self, call: Call, about: Call) -> Response:
         try:

@@ -81,3 +81,9 @@ async def test_without_a_source_the_answer_is_unavailable() -> None:
 async def test_who_may_not_read_metrics_is_refused() -> None:
     async with desk() as d:
         assert (await ask(d.as_("nobody"), Verb.LIST)).code == 403
+
+
+async def test_a_list_of_metrics_has_no_stamp_by_which_it_could_be_reused() -> None:
+    async with desk() as d:
+        assert (await d.list("pods")).stamp is not None
+        assert (await ask(d, Verb.LIST)).stamp is None
