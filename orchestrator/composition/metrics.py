@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from actors import Actor, ActorError, Ask, Ref, Refused
@@ -25,6 +25,9 @@ NODE_SECONDS = 5.0
 """A node that does not answer within this time is left out."""
 MAX_ASKED = 64
 """Nodes asked at the same time."""
+NODES_PER_TURN = 8
+"""Nodes whose figures are read, or compared, in one turn of the event loop. A request needs many turns, so long ones
+would stall the API of a large cluster."""
 
 
 class MeasureNow(Ask[Usage]):
@@ -60,7 +63,13 @@ class Metrics(Actor):
                 await clock.sleep(SHORT_SECONDS)
             before = self._sample
             await self._take()
-            self._usage = usage_between(before, self._sample)
+            pods: dict[str, Measured] = {}
+            nodes: dict[str, Measured] = {}
+            async for names in _in_turns(list(self._sample)):
+                part = usage_between(before, {name: self._sample[name] for name in names})
+                pods |= part.pods
+                nodes |= part.nodes
+            self._usage = Usage(pods, nodes)
             return self._usage
 
     async def _take(self) -> None:
@@ -76,10 +85,19 @@ class Metrics(Actor):
                     return None
 
         names = list(self._nodes())
-        answers = await asyncio.gather(*map(ask, names))
+        async with asyncio.TaskGroup() as group:
+            asked = [group.create_task(ask(name)) async for some in _in_turns(names) for name in some]
+        answers = [task.result() for task in asked]
         self._mute = {name for name, answer in zip(names, answers, strict=True) if answer is None}
         self._sample = {answer.node: answer for answer in answers if answer is not None}
         self._taken_at = self.context.clock.monotonic()
+
+
+async def _in_turns(names: list[str]) -> AsyncIterator[list[str]]:
+    for start in range(0, len(names), NODES_PER_TURN):
+        if start:
+            await asyncio.sleep(0)
+        yield names[start : start + NODES_PER_TURN]
 
 
 def usage_between(before: Mapping[str, NodeUsage], after: Mapping[str, NodeUsage]) -> Usage:

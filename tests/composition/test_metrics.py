@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any
 
 import pytest
@@ -9,7 +10,7 @@ import pytest
 from actors import Actor, System
 from orchestrator.api.usage import Amount, Usage
 from orchestrator.client.node_usage import ContainerUsage, NodeStats, NodeUsage, PodUsage
-from orchestrator.composition.metrics import MeasureNow, Metrics, usage_between
+from orchestrator.composition.metrics import NODES_PER_TURN, MeasureNow, Metrics, usage_between
 
 SECOND = 1_000_000_000
 
@@ -86,3 +87,15 @@ async def test_an_unreachable_node_is_logged_once(capsys: pytest.CaptureFixture[
             await metrics.ask(MeasureNow())
             await system.clock.sleep(15.0)
     assert capsys.readouterr().out.count("a node gave no figures") == 1
+
+
+async def test_other_work_goes_on_while_many_nodes_are_read() -> None:
+    asked: list[float] = []
+    async with System(seed=1) as system:
+        kubelet = await system.spawn(Kubelet, asked)
+        metrics = await system.spawn(Metrics, lambda: map(str, range(200)), lambda name: kubelet)
+        measuring = asyncio.ensure_future(metrics.ask(MeasureNow()))
+        while (before := len(asked)) < 200:
+            await asyncio.sleep(0)
+            assert len(asked) - before <= 3 * NODES_PER_TURN
+        await measuring
