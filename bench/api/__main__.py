@@ -37,8 +37,10 @@ CELLS = {
         "application/merge-patch+json",
     ),
     "list": ("GET", "/api/v1/namespaces/default/pods", None, ""),
+    "first-list": ("GET", "/api/v1/namespaces/default/pods?timeoutSeconds=10@number@", None, ""),
 }
-"""By name: method, path, body and its type. ``list`` has 500 pods; all of ``patch`` go to one object."""
+"""By name: method, path, body and its type. ``list`` has 500 pods; all of ``patch`` go to one object. The requests of
+``first-list`` all differ, so that Podium cannot reuse an earlier answer, as with pods that change."""
 
 
 def load(server: Server, cell: str, seconds: int) -> dict[str, float]:

@@ -11,7 +11,7 @@ end
 
 function request()
    sent = sent + 1
-   return wrk.format(nil, path, nil, (body:gsub("@number@", sent)))
+   return wrk.format(nil, (path:gsub("@number@", sent)), nil, (body:gsub("@number@", sent)))
 end
 
 function done(summary, latency, _)
