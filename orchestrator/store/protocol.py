@@ -186,6 +186,8 @@ class Range(Ask[RangeReply]):
     """Only keys that sort before this one; empty: to the end of the prefix."""
     stamp_only: bool = False
     """Reply with ``stamp_of`` the values instead of the values."""
+    counted: bool = True
+    """False: ``RangeReply.count`` may be 0. At an old revision the count takes a pass over all changes since."""
 
 
 class GetReply(msgspec.Struct, frozen=True, array_like=True):

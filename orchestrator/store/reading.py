@@ -59,7 +59,7 @@ def _read(machine: Machine, query: Range) -> RangeReply:
     if not query.limit or len(values) <= query.limit:
         return RangeReply(revision, values, count=len(values))
     del values[query.limit :]
-    return RangeReply(revision, values, True, _count(machine, query, revision))
+    return RangeReply(revision, values, True, _count(machine, query, revision) if query.counted else 0)
 
 
 def _standing(machine: Machine, query: Range, revision: int) -> Iterator[Value]:

@@ -68,3 +68,11 @@ def test_a_page_looks_at_its_own_values_only_at_any_revision(back: int) -> None:
     page = read(machine, Range("p/", after="p/2/", limit=50, revision=machine.revision - back))
     assert (len(page.values), page.count) == (50, 2400 if back else 2401)
     assert watched.looks <= 52
+
+
+def test_an_old_page_without_a_count_does_not_pass_over_the_history(monkeypatch: pytest.MonkeyPatch) -> None:
+    machine = Machine()
+    machine.apply(Write(0, [Change(key, (b"",)) for key in "abcd"]))
+    monkeypatch.delattr(type(machine.history), "grown")
+    page = read(machine, Range("", limit=2, revision=3, counted=False))
+    assert ([value.key for value in page.values], page.more) == (["a", "b"], True)

@@ -187,7 +187,7 @@ class Recorder(Actor):
         await self._with_files(self._files.begin, revision, self._now())
         after = ""
         while revision:
-            page: RangeReply = await self._ask(Range("", after=after, limit=PAGE, revision=revision))
+            page: RangeReply = await self._ask(Range("", after=after, limit=PAGE, revision=revision, counted=False))
             if page.values:
                 await self._with_files(self._files.add_state, page.values)
                 after = page.values[-1].key
