@@ -99,7 +99,7 @@ format: $(DEV) ## format the code
 	@$(BIN)/ruff format .
 	@$(BIN)/ruff check --fix .
 
-bench-%: $(DEV) ## run a benchmark: reconcile, scheduler, store, api, actors, start, embedding, rules, endpoints, router
+bench-%: $(DEV) ## run a benchmark: reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router
 	@$(BIN)/python -m bench.$*
 
 prove-%: $(DEV) ## run a long randomized test: actors, powercut, members, scheduler, chaos, placement
