@@ -17,27 +17,31 @@ HERE = __file__.rpartition("/")[0] + "/"
 
 
 class Log:
-    """Writes events with fields. It has the everyday methods of structlog's loggers, for ``context.log``."""
+    """Writes events with fields. It has the everyday methods of structlog's loggers, for ``context.log``.
 
-    __slots__ = ("_fields", "_structured")
+    ``name`` is that of the logger to which it writes.
+    """
 
-    def __init__(self, fields: dict[str, Any] | None = None) -> None:
+    __slots__ = ("_fields", "_name", "_structured")
+
+    def __init__(self, fields: dict[str, Any] | None = None, *, name: str = NAME) -> None:
+        self._name = name
         self._fields = fields or {}
         self._structured: Any = None  # structlog's logger with the same fields
 
     def bind(self, **fields: Any) -> Self:
         """A logger with further fields."""
-        return type(self)({**self._fields, **fields})
+        return type(self)({**self._fields, **fields}, name=self._name)
 
     def unbind(self, *names: str) -> Self:
         """A logger without the fields of these names."""
-        return type(self)({name: value for name, value in self._fields.items() if name not in names})
+        return self.new(**{name: value for name, value in self._fields.items() if name not in names})
 
     try_unbind = unbind
 
     def new(self, **fields: Any) -> Self:
         """A logger with these fields only."""
-        return type(self)(fields)
+        return type(self)(fields, name=self._name)
 
     def debug(self, event: str, *args: Any, **fields: Any) -> None:
         self._write("debug", logging.DEBUG, event, args, fields)
@@ -70,10 +74,10 @@ class Log:
         structlog = sys.modules.get("structlog")
         if structlog is not None and structlog.is_configured():
             if self._structured is None:
-                self._structured = structlog.get_logger(NAME, **self._fields)
+                self._structured = structlog.get_logger(self._name, **self._fields)
             getattr(self._structured, method)(event, *args, **fields)
             return
-        logger = logging.getLogger(NAME)
+        logger = logging.getLogger(self._name)
         if not logger.isEnabledFor(level):
             return
         error = fields.pop("exc_info", None)

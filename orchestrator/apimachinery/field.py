@@ -16,13 +16,12 @@ REMEMBERED_POSITIONS = 16
 
 
 class Path:
-    """The path of a field: ``spec.containers[0].env[HOME]``. Immutable; its text is built only when needed."""
+    """The path of a field: ``spec.containers[0].env[HOME]``. Immutable."""
 
-    __slots__ = ("_below", "_parent", "_text")
+    __slots__ = ("_below", "_text")
 
-    def __init__(self, name: str = "", *more: str, parent: Path | None = None) -> None:
-        self._parent = parent
-        self._text = ".".join((name, *more)) if more else name
+    def __init__(self, *names: str) -> None:
+        self._text = ".".join(names)
         self._below: dict[str | int, Path] = {}
 
     def child(self, name: str, *more: str) -> Path:
@@ -30,8 +29,7 @@ class Path:
         known = self._below.get(name) if not more else None
         if known is not None:
             return known
-        text = ".".join((name, *more)) if more else name
-        made = Path("." + text if self._text or self._parent is not None else text, parent=self)
+        made = Path(self._text, name, *more) if self._text else Path(name, *more)
         if not more:
             self._below[name] = made
         return made
@@ -40,21 +38,16 @@ class Path:
         known = self._below.get(position)
         if known is not None:
             return known
-        made = Path(f"[{position}]", parent=self)
+        made = Path(f"{self._text}[{position}]")
         if position < REMEMBERED_POSITIONS:
             self._below[position] = made
         return made
 
     def key(self, key: str) -> Path:
-        return Path(f"[{key}]", parent=self)
+        return Path(f"{self._text}[{key}]")
 
     def __str__(self) -> str:
-        texts: list[str] = []
-        node: Path | None = self
-        while node is not None:
-            texts.append(node._text)
-            node = node._parent
-        return "".join(reversed(texts))
+        return self._text
 
     def __repr__(self) -> str:
         return f"Path({str(self)!r})"

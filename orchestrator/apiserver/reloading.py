@@ -9,9 +9,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
-import structlog
-
 from actors import Clock
+from actors.log import Log
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.authentication.configuration import AuthenticationConfiguration
@@ -21,7 +20,7 @@ CHECK_SECONDS = 5.0
 """How often a file is read."""
 T = TypeVar("T")
 
-log = structlog.get_logger("apiserver")
+log = Log(name="orchestrator.apiserver")
 
 
 async def follow(path: Path, load: Callable[[Path], T], use: Callable[[T], None], clock: Clock) -> None:

@@ -9,9 +9,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-import structlog
-
 from actors import ChildSpec, Ref
+from actors.log import Log
 from orchestrator.apiserver.door_messages import Backend
 from orchestrator.client.client import Client
 from orchestrator.composition.specs import member_spec
@@ -23,7 +22,7 @@ MakeTls = Callable[[str, str], ssl.SSLContext]
 """Makes the TLS context of a node, by its name and address."""
 
 
-log = structlog.get_logger("nodes")
+log = Log(name="orchestrator.nodes")
 
 
 class KubeletPorts:

@@ -12,15 +12,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
-import structlog
-
+from actors.log import Log
 from orchestrator.composition.owners import owner
 from orchestrator.composition.rules import POLICY_RULES, SERVICE_RULES
 
 FOLDER = Path("/run/podium")
 """Emptied when the machine starts, as the kernel's network is."""
 
-log = structlog.get_logger("network")
+log = Log(name="orchestrator.network")
 
 
 class Mark:

@@ -14,8 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import structlog
-
+from actors.log import Log
 from orchestrator.apimachinery.addresses import networks_of
 from orchestrator.client.informers import Informers
 from orchestrator.client.recorder import Recorder
@@ -49,7 +48,7 @@ DNS_PORT = 53
 UNPRIVILEGED_DNS_PORT = 5353
 RESOLV_CONF = Path("/etc/resolv.conf")
 
-log = structlog.get_logger("network")
+log = Log(name="orchestrator.network")
 
 
 class Network:

@@ -13,9 +13,9 @@ from sys import intern
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 import msgspec
-import structlog
 
 from actors import Clock, Ref
+from actors.log import Log
 from orchestrator.apimachinery.addresses import networks_of
 from orchestrator.client.client import Client
 from orchestrator.client.recorder import Recorder
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
 
 Make = Callable[[], Kubelet]
 
-log = structlog.get_logger("nodes")
+log = Log(name="orchestrator.nodes")
 
 
 @runtime_checkable

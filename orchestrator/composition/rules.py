@@ -6,7 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-import structlog
+from actors.log import Log
 
 RULES = "nftables"
 """The directory, in the data directory, that names the cluster's tables in the kernel."""
@@ -15,7 +15,7 @@ POLICY_RULES = "podium-policies-"
 SERVICE_RULES = "podium-services-"
 """The tables' names begin with this and end with the cluster's identity."""
 
-log = structlog.get_logger("network")
+log = Log(name="orchestrator.network")
 
 
 class Late:

@@ -8,9 +8,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-import structlog
-
 from actors import ActorError, Clock, Ref
+from actors.log import Log
 from actors.many import ask_many
 from orchestrator.kubelet.messages import StopPods
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -26,7 +25,7 @@ SIGNAL_SECONDS = 3.0
 MAX_REMOVALS = 8
 """Pods that are removed at once. More are no faster on Docker."""
 
-log = structlog.get_logger("nodes")
+log = Log(name="orchestrator.nodes")
 
 
 @dataclass

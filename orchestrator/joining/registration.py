@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 import msgspec
-import structlog
 
 from actors import Clock
+from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
@@ -19,7 +19,7 @@ from orchestrator.joining.record import Membership, write
 POLL_SECONDS = 0.2
 RANGE_SECONDS = 30.0
 
-log = structlog.get_logger("joining")
+log = Log(name="orchestrator.joining")
 
 
 async def settled(

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import structlog
-
 from actors import Clock
+from actors.log import Log
 from orchestrator.kubelet.container_status import ERROR_SHOWN_SECONDS
 from orchestrator.kubelet.executor import Executor
 from orchestrator.kubelet.phase import is_terminal
@@ -23,7 +22,7 @@ PAUSE_SECONDS = 1.0
 RETRY_SECONDS = 5.0
 """Delay before the next look at a pod of which the runtime could not tell the state."""
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class Driver:

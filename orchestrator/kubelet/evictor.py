@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-import structlog
-
 from actors import Clock
+from actors.log import Log
 from orchestrator.kubelet.disk_limits import Disks
 from orchestrator.kubelet.materials import Claims, Materials
 from orchestrator.kubelet.observed import Verdict
@@ -19,7 +18,7 @@ from orchestrator.kubelet.usage import Machines
 TRANSITION_SECONDS = 300.0
 """How long a condition of the Node outlives its cause, so that evicted pods do not come back at once."""
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class Evictor:

@@ -12,9 +12,9 @@ from collections.abc import Awaitable, Coroutine
 from typing import Any, NamedTuple
 
 import msgspec
-import structlog
 
 from actors import Clock
+from actors.log import Log
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.interned import interned_at
 from orchestrator.client.client import Client, Listing
@@ -75,7 +75,7 @@ MAX_STEP_BACK_SECONDS = 2.0
 HURRY_SECONDS = 0.5
 """By how much a repeated ``StopPods`` must be earlier to have an effect: messages are delayed by different times."""
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class ClockSetBack(Exception):

@@ -8,8 +8,7 @@ import os
 from pathlib import Path
 from typing import Any
 
-import structlog
-
+from actors.log import Log
 from orchestrator.kubelet.credentials import HUB, matching, read_logins, registry_of
 from orchestrator.kubelet.runtime.runtime import Login
 
@@ -19,7 +18,7 @@ HUB_KEY = "https://index.docker.io/v1/"
 TOKEN = "<token>"
 """A helper's user name for an identity token."""
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 def config_file() -> Path:

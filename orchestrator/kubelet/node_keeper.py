@@ -6,9 +6,9 @@ from sys import intern
 from typing import Any
 
 import msgspec
-import structlog
 
 from actors import Clock
+from actors.log import Log
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client import requests
 from orchestrator.client.client import Client
@@ -28,7 +28,7 @@ from orchestrator.kubelet.node import (
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 SILENCE_SECONDS = 2 * HEARTBEAT_SECONDS
 """After this long without a successful heartbeat the control plane may consider the node lost, so the next heartbeat

@@ -7,9 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-import structlog
-
 from actors import Clock
+from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.node_terms import matches_terms, required_terms
@@ -27,7 +26,7 @@ FRESH_SECONDS = 10.0
 CRITICAL = 2_000_000_000
 """The priority from which a pod is critical, as in Kubernetes."""
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 def is_unchecked(pod: Pod, *, bound_here: bool) -> bool:

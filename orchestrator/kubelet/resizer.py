@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 import msgspec
-import structlog
 
 from actors import Clock
+from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
@@ -41,7 +41,7 @@ from orchestrator.kubelet.runtime.runtime import ContainerFigures, Resizing, Run
 RETRY_SECONDS = 10.0
 """Before a change that failed is tried again."""
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class Resizer:

@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-import structlog
-
 from actors import Clock
+from actors.log import Log
 from orchestrator.apimachinery.encoded import Object, decode_part, encode_part
 from orchestrator.client.client import Client, status_of
 from orchestrator.client.errors import TransportError
@@ -24,7 +23,7 @@ REFUSED_SECONDS = 5.0
 MAX_RECORDS_PER_BATCH = MAX_BATCH_REQUESTS // 2
 """A pod takes at most two writes: its last status and its deletion."""
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class _Write:

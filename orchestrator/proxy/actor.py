@@ -12,9 +12,8 @@ from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any, Protocol
 
-import structlog
-
 from actors import Actor, Ask, Clock, Exit, Tell
+from actors.log import Log
 from orchestrator.apimachinery.addresses import in_url
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.cache import Cache
@@ -36,7 +35,7 @@ RETRY_SECONDS = 5.0
 BY_SERVICE = "service"
 ZONE_LABEL = "topology.kubernetes.io/zone"
 
-log = structlog.get_logger("proxy")
+log = Log(name="orchestrator.proxy")
 
 MakeDataplane = Callable[[random.Random, Clock], Dataplane]
 

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 
-import structlog
-
+from actors.log import Log
 from orchestrator.proxy.nftables.bridges import Bridges
 from orchestrator.proxy.nftables.flows import end_flows
 from orchestrator.proxy.nftables.kernel import Table
 from orchestrator.proxy.portals import Endpoint, Front, Portal
 from orchestrator.proxy.translation import translation
 
-log = structlog.get_logger("proxy")
+log = Log(name="orchestrator.proxy")
 
 End = Callable[[Iterable[tuple[Front, Endpoint]]], Awaitable[None]]
 

@@ -146,7 +146,7 @@ def _object(value: Object, schema: Object, path: Path, old: Any) -> Iterator[Fie
         if name in properties:
             yield from faults(item, properties[name], path.child(name), before.get(name, ABSENT))
         elif isinstance(rest, dict):
-            yield from faults(item, rest, Path(f".{name}", parent=path), before.get(name, ABSENT))
+            yield from faults(item, rest, Path(f"{path}.{name}"), before.get(name, ABSENT))
 
 
 def _list(value: list[Any], schema: Object, path: Path, old: Any) -> Iterator[FieldError]:

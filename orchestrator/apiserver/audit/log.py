@@ -14,8 +14,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
-import structlog
-
+from actors.log import Log
 from orchestrator.apiserver.audit.settings import LogSettings
 
 BUFFERED = 10_000
@@ -29,7 +28,7 @@ SUFFIX = "%Y-%m-%dT%H-%M-%S.%f"
 Line = Callable[[], bytes]
 """Makes the text of one event, in the thread."""
 
-log = structlog.get_logger("audit")
+log = Log(name="orchestrator.audit")
 
 
 class AuditLog:

@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 import msgspec
 import orjson
-import structlog
 
 from actors import Clock
+from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.authorization.configuration import Asked
 from orchestrator.apiserver.outbound import CallError, Outbound
@@ -22,7 +22,7 @@ from orchestrator.client.protocol import Identity
 MAX_ANSWERS = 8192
 """Answers that are kept; the oldest are dropped."""
 
-log = structlog.get_logger("authorization")
+log = Log(name="orchestrator.authorization")
 
 
 class Opinion(NamedTuple):

@@ -34,6 +34,7 @@ def parse_accept(header: str) -> tuple[MediaType, ...]:
     return tuple(sorted(clauses, key=lambda clause: -_quality(clause)))
 
 
+@lru_cache(REMEMBERED)
 def parse_media_type(text: str) -> MediaType:
     name, *rest = text.split(";")
     pairs = (part.partition("=") for part in rest if part.strip())
@@ -60,6 +61,7 @@ VIEWS = {
 }
 
 
+@lru_cache(REMEMBERED)
 def choose(header: str, *, views: bool = True) -> MediaType:
     """The preferred media type that the server supports, protobuf only if there is no other. Raises NotAcceptable."""
     if not header:

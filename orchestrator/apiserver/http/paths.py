@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import msgspec
 
 from orchestrator.client.protocol import Target
 
 NAMESPACE_SUBRESOURCES = frozenset(("status", "finalize"))
 
 
-@dataclass(frozen=True, slots=True)
-class ResourcePath:
+class ResourcePath(msgspec.Struct, frozen=True):
     """``rest``: the path after the ``proxy`` subresource, with its trailing slash; "" if nothing follows.
 
     ``watch``: the path has the deprecated ``/watch/`` prefix.
@@ -23,7 +22,7 @@ class ResourcePath:
 
 def resource_path(path: str) -> ResourcePath | None:
     """Parse a path; None if it is not the path of a resource."""
-    parts = [part for part in path.split("/") if part]
+    parts = list(filter(None, path.split("/")))
     if not parts:
         return None
     if parts[0] == "api" and len(parts) > 2:

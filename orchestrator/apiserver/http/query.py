@@ -15,6 +15,7 @@ TRUE = frozenset(("1", "t", "T", "TRUE", "true", "True", ""))
 FALSE = frozenset(("0", "f", "F", "FALSE", "false", "False"))
 MAX_MANAGER = 128
 VALIDATIONS = ("", "Ignore", "Strict", "Warn")
+NO_OPTIONS = Options()
 WRITING = frozenset(("CreateOptions", "UpdateOptions", "PatchOptions"))
 """The options of requests that have a field manager."""
 
@@ -60,7 +61,7 @@ FIELDS: dict[str, tuple[str, Callable[[str], Any]]] = {
 def options_of(query: Mapping[str, str], kind: str) -> Options:
     """Parse the query. ``kind`` names the options in error messages. Raises BadRequest or Invalid."""
     if not query:
-        return Options()
+        return NO_OPTIONS
     values: dict[str, Any] = {}
     for name, text in query.items():
         known = FIELDS.get(name)

@@ -140,17 +140,18 @@ class Requests:
         self, seat: Slot, batches: Sequence[Batch], make: Callable[[list[Response]], T], alone: ApiRequest | None
     ) -> asyncio.Future[T]:
         """``alone``: the message, where it has one request."""
+        audit = self._audit
+        records = None if audit is None else audit.begin(batches, None if alone is None else alone.origin)
 
-        def reply(responses: list[Response]) -> T:
+        def reply(responses: list[Response]) -> T:  # A reference to ``answers`` would make each message cyclic garbage.
             seat.leave()
-            if answers.records is not None and self._audit is not None:
-                self._audit.finish(answers.records, responses)
+            if audit is not None and records is not None:
+                audit.finish(records, responses)
             return make(responses)
 
         count = sum([len(batch.requests) for batch in batches])
         answers = Answers(count, reply, self._context.cause, seat.leave)
-        if self._audit is not None:
-            answers.records = self._audit.begin(batches, None if alone is None else alone.origin)
+        answers.records = records
         if not count:
             answers.done.set_result(make([]))
         elif alone is not None and self._authorizer.waits(alone.identity):

@@ -8,7 +8,6 @@ import ssl
 from collections.abc import Awaitable, Callable
 from typing import Any, ClassVar, cast
 
-import structlog
 from aiohttp import EMPTY_PAYLOAD, HttpVersion, web
 from aiohttp.abc import AbstractStreamWriter
 from aiohttp.http_parser import RawRequestMessage
@@ -18,6 +17,7 @@ from hyperframe.frame import GoAwayFrame
 from multidict import CIMultiDict, CIMultiDictProxy
 from yarl import URL
 
+from actors.log import Log
 from orchestrator.forwarding.http2.connection import MAX_STREAMS, Connection, Headers, Stream, decoded, encoded
 from orchestrator.forwarding.http2.errors import StreamClosed
 
@@ -34,7 +34,7 @@ MAX_TASKS = 2 * MAX_STREAMS
 _target = re.compile(r"/[!-~\x80-\U0010ffff]*|\*").fullmatch
 _token = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+").fullmatch
 
-log = structlog.get_logger("http2")
+log = Log(name="orchestrator.http2")
 
 
 class Exchange:

@@ -9,9 +9,8 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import structlog
-
 from actors import Clock
+from actors.log import Log
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
 from orchestrator.kubelet.csi.driver import ANSWER_SECONDS, Driver, Socket
@@ -26,7 +25,7 @@ SCAN_SECONDS = 1.0
 KIND = "CSIPlugin"
 REGISTRATION = "/pluginregistration.Registration"
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 Identity = tuple[int, int]
 """Inode and change time of a socket: a restarted driver has another one at the same path."""

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import structlog
-
+from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.quantity import Quantity, compare
@@ -23,7 +22,7 @@ PENDING = "FileSystemResizePending"
 CONDITIONS = ("Resizing", PENDING)
 STATES = ("NodeResizePending", "NodeResizeInProgress")
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class Growth:

@@ -13,9 +13,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-import structlog
-
 from actors import Clock
+from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
@@ -50,7 +49,7 @@ OWN_SECONDS = 600.0
 BYTES, INODES = 1, 2
 """Units of a volume's usage."""
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 Key = tuple[str, str]
 """The UID of a pod and the name of its volume."""

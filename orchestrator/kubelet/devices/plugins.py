@@ -14,8 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import structlog
-
+from actors.log import Log
 from orchestrator.kubelet.devices.ledger import Grant, Ledger
 from orchestrator.kubelet.kept import load, save
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -32,7 +31,7 @@ USUAL_FOLDER = Path("/var/lib/kubelet/device-plugins")
 REQUEST_SECONDS = 30.0
 FAILED = "UnexpectedAdmissionError"
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class DevicePlugins:

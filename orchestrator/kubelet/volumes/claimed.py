@@ -6,8 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import NamedTuple
 
-import structlog
-
+from actors.log import Log
 from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.pod import Pod
@@ -16,7 +15,7 @@ from orchestrator.kubelet.volumes.ownership import is_owned, own
 from orchestrator.kubelet.volumes.readers import Readers
 from orchestrator.kubelet.volumes.sources import Sources
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class Place(NamedTuple):

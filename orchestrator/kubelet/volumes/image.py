@@ -9,14 +9,13 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-import structlog
-
+from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import FindLogins, Runtime, Unpacking
 from orchestrator.kubelet.volumes.removal import Remove
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class ImageVolumes:

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Protocol
 
 import msgspec
-import structlog
 
+from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.csi.root import MOUNTS, KubeletRoot, is_mounted
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -24,7 +24,7 @@ MOUNT_SECONDS = 60.0
 UNMOUNT_SECONDS = 5.0
 KILL_SECONDS = 1.0
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class Export(msgspec.Struct, frozen=True):

@@ -6,8 +6,7 @@ import asyncio
 from collections.abc import Callable
 from pathlib import Path
 
-import structlog
-
+from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.node_usage import Disk
 from orchestrator.kubelet.devices.plugins import USUAL_FOLDER
@@ -27,7 +26,7 @@ from orchestrator.kubelet.volumes.readers import Readers, readers_of
 from orchestrator.kubelet.volumes.removal import Remove, remove_plainly
 from orchestrator.kubelet.volumes.sources import Sources
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 FILES = ("configMap", "secret", "downwardAPI", "projected")
 

@@ -14,8 +14,7 @@ from ipaddress import IPv6Network
 from pathlib import Path
 from typing import Any
 
-import structlog
-
+from actors.log import Log
 from orchestrator.client.node_images import Image
 from orchestrator.client.node_usage import MachineUsage
 from orchestrator.kubelet.runtime import pod_group
@@ -68,7 +67,7 @@ POLL_SECONDS = 0.05
 GRACE_SECONDS = 365 * 24 * 3600
 """Given to the runtime with the stop signal, because the kubelet itself kills what does not end in time."""
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class CriRuntime:

@@ -5,8 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-import structlog
-
+from actors.log import Log
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure, Client
 from orchestrator.kubelet.runtime.cri.containerd import changed_tasks
@@ -28,7 +27,7 @@ LIVE = int(api.RUNNING)
 NEW, MISSED = -1, -2
 """The states of what no comparison has found yet, or one has missed."""
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class Watcher:

@@ -12,8 +12,7 @@ import ipaddress
 import socket
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-import structlog
-
+from actors.log import Log
 from orchestrator.kubelet.runtime.docker.engine import Engine, disconnect, engine
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.bridge import AT_ONCE
@@ -22,7 +21,7 @@ from orchestrator.kubelet.runtime.process.firewall import allow_clients, allow_e
 if TYPE_CHECKING:
     import aiodocker
 
-log = structlog.get_logger("network")
+log = Log(name="orchestrator.network")
 
 OPTION = "com.docker.network.bridge"
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network

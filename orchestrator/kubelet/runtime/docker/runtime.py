@@ -15,8 +15,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-import structlog
-
+from actors.log import Log
 from orchestrator.client.node_images import Image
 from orchestrator.client.node_usage import MachineUsage
 from orchestrator.kubelet.runtime import pod_group
@@ -73,7 +72,7 @@ CHECK_SECONDS = 10.0
 MISSES = 2
 """Failed health checks in a row after which the engine counts as down."""
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class DockerRuntime:

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import TYPE_CHECKING, Any
 
-import structlog
-
+from actors.log import Log
 from orchestrator.kubelet.runtime.docker.engine import engine
 from orchestrator.kubelet.runtime.docker.tool import end_program
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -18,7 +17,7 @@ DETACH_KEYS = ",".join(["ctrl-^"] * 16)
 """The keys that end a session but not its program. The engine's default begins with Ctrl-P, which shells use, and an
 empty sequence means the default; so this is one that nobody types."""
 
-log = structlog.get_logger("kubelet")
+log = Log(name="orchestrator.kubelet")
 
 
 class DockerSession:

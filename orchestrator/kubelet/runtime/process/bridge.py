@@ -19,8 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import structlog
-
+from actors.log import Log
 from orchestrator.kubelet.runtime.process import firewall
 from orchestrator.kubelet.runtime.process.addresses import Addresses
 from orchestrator.kubelet.runtime.runtime import SandboxConfig
@@ -48,7 +47,7 @@ ENTER = (
 )
 """The script that runs in the new namespaces. Arguments: host name, the pod's directory, the command of the shim."""
 
-log = structlog.get_logger("network")
+log = Log(name="orchestrator.network")
 
 
 class BridgeNetwork:

@@ -1,0 +1,62 @@
+"""What an embedded cluster leaves in the program around it: output, log records and garbage."""
+
+from __future__ import annotations
+
+import gc
+import subprocess
+import sys
+
+import pytest
+
+from orchestrator import Cluster
+from tests.embedding.manifests import WEB
+
+LOGGING = """
+import asyncio, logging, sys
+from orchestrator import Cluster
+from tests.embedding.manifests import WEB
+
+async def main():
+    async with Cluster(nodes=1, clock="virtual") as cluster:
+        await cluster.apply(WEB)
+        await cluster.wait("deployment/web", "Available")
+        await cluster.power_off("node-1")
+        await cluster.advance(minutes=10)
+        await cluster.delete("deployment/web")
+        for pod in await cluster.list("pods"):
+            await cluster.delete(f"pod/{pod.metadata.name}", grace_seconds=0)
+        await cluster.revive("node-1")
+        await cluster.advance(minutes=1)
+
+logging.basicConfig(level=logging.INFO, format="%(name)s: %(message)s")
+asyncio.run(main())
+assert "structlog" not in sys.modules
+"""
+
+
+@pytest.mark.slow
+def test_a_cluster_prints_nothing_and_logs_to_the_standard_logging() -> None:
+    done = subprocess.run([sys.executable, "-c", LOGGING], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    assert done.stdout == ""
+    assert "orchestrator.kubelet: orphan removed pod=default/web-" in done.stderr
+
+
+async def test_requests_leave_nothing_for_the_garbage_collector() -> None:
+    """A busy cluster rarely collects, so objects in reference cycles would pile up."""
+
+    async def roll(cluster: Cluster) -> None:
+        await cluster.apply(WEB)
+        await cluster.wait("deployment/web", "Available")
+        await cluster.delete("deployment/web")
+        await cluster.advance(minutes=1)
+
+    async with Cluster(nodes=2, clock="virtual") as cluster:
+        await roll(cluster)
+        gc.collect()
+        gc.disable()
+        try:
+            await roll(cluster)
+            assert gc.collect() == 0
+        finally:
+            gc.enable()
