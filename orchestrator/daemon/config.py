@@ -74,6 +74,8 @@ class ClusterConfig:
     """The address of that node."""
     kernel: bool = False
     """Whether routes and other kernel state may be changed. Only the daemon does this."""
+    faults: bool | None = None
+    """Whether the daemon takes orders to inject faults. None: it does if its nodes are simulated."""
 
     def __post_init__(self) -> None:
         if self.place:
@@ -229,7 +231,7 @@ def convert(name: str, value: Any, folder: Path) -> Any:
         return tls_names(value)
     if name == "joins":
         return bool(value)
-    if name == "kubeletPorts":
+    if name in ("kubeletPorts", "faults"):
         return switch(name, value)
     if name == "history":
         return history(value)
@@ -323,6 +325,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "serviceCIDR": config.service_cidr, "clusterDomain": config.cluster_domain, "place": config.place,
         **({"member": config.member, "members": config.members, "joins": config.joins} if config.member else {}),
         **({} if config.kubelet_ports is None else {"kubeletPorts": config.kubelet_ports}),
+        **({} if config.faults is None else {"faults": config.faults}),
         **{name: value for name, value in optional.items() if value},
     }  # fmt: skip
 

@@ -105,7 +105,8 @@ def test_the_example_is_accepted() -> None:
 
 def test_each_documented_setting_is_accepted(tmp_path: Path) -> None:
     """Blocks with a ``kind`` are the files that the other ones name."""
-    blocks = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/operating.md").read_text(), re.DOTALL)
+    pages = [(ROOT / f"docs/{page}.md").read_text() for page in ("operating", "nodes", "network", "apiserver")]
+    blocks = re.findall(r"```yaml\n(.*?)```", "".join(pages), re.DOTALL)
     files = {"login.yaml": "AuthenticationConfiguration", "audit.yaml": "Policy"}
     policy = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n"
     for name, kind in files.items():

@@ -19,7 +19,7 @@ from orchestrator.kubelet.support import GROUPS, KUBELET, Support, refusals, une
 RESOURCES = ("cpu", "memory", "ephemeral-storage")
 """Other resources keep a pod from nodes that do not have them."""
 REAL = {"docker": DOCKER, "cri": CRI, "process": PROCESS, "process without network": SUPPORT_WITHOUT_NETWORK}
-MANUAL = Path(__file__).parents[2] / "docs/operating.md"
+MANUAL = Path(__file__).parents[2] / "docs/nodes.md"
 
 
 def leaves(kind: Type, path: str) -> Iterator[str]:
