@@ -133,7 +133,7 @@ def custom_components(resource: Resource, given: Object | None, dialect: Dialect
 
 
 def _described(found: Object, description: str, dialect: Dialect) -> Object:
-    """A schema with a description, which version 3 allows only around a reference."""
+    """Adds a description to a schema. OpenAPI 3 allows none beside ``$ref``, so a reference is put in ``allOf``."""
     return (
         {"allOf": [found], "description": description}
         if dialect == 3 and "$ref" in found

@@ -170,7 +170,7 @@ def _ordered(merged: list[Any], order: list[Any], live: list[Any], key_of: Calla
 
 
 def _comparable(key: Any) -> Any:
-    """A key as it is, but for lists and maps, which the decoder refuses after the merge."""
+    """A hashable form of a merge key: a list or map becomes text. Such keys are invalid, and are refused later."""
     return go_text(key) if isinstance(key, (list, dict)) else key
 
 

@@ -110,7 +110,7 @@ class Cluster:
             seed=seed,
             tap=tap,
             intensity=RESTARTS,
-            given_up=lambda ref, exit: None,  # It is logged, and the other components go on.
+            given_up=lambda ref, exit: None,  # A component that crashes too often is logged; the others go on.
             network=peering.network if peering else None,
         )
         self.memory = MemoryLog() if self.config.data_dir is None else None

@@ -17,7 +17,7 @@ def default() -> Path:
 
 
 STOPPING = "stopping"
-"""The progress of a daemon that has just begun to stop."""
+"""The first value of ``DaemonRecord.stopping``, written when the daemon begins to stop."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -165,7 +165,7 @@ class Faults:
         return lines
 
     def _actor_at(self, share: float) -> str:
-        """The path at this share of the list of running actors, without the one that injects faults."""
+        """The path of a running actor, chosen by ``share`` (0: the first, near 1: the last). Never the injector."""
         paths = [path for path in self._cluster.system.cells if path and path != FAULTS]
         return paths[int(share * len(paths))]
 

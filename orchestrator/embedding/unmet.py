@@ -16,7 +16,7 @@ from orchestrator.store.protocol import Step
 SHOWN_PODS = 3
 """Pods that get a line of their own in the message."""
 YOU = "you"
-"""The name of the embedder in a chain of causes."""
+"""How a failure message names the program that embeds the cluster, when it lists who caused a change."""
 
 
 class Evidence(msgspec.Struct, frozen=True):

@@ -25,7 +25,7 @@ HOST_SCOPE = 254
 PROTOCOL = 193
 """A number that no routing daemon uses. It marks the routes of Services."""
 REMEMBERED = 16_384
-"""Addresses of which is remembered whether they are in the range."""
+"""The number of results that ``is_outside`` caches."""
 
 
 class ServiceAddresses(Protocol):

@@ -56,7 +56,7 @@ def admits(allowed: tuple[str, ...], client: str) -> bool:
 
 
 def _balancers(service: Object) -> list[Address]:
-    """Without those that send the traffic on to a NodePort (``ipMode: Proxy``)."""
+    """The Service's load balancer addresses, except those that forward to a NodePort (``ipMode: Proxy``)."""
     held = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     return _addresses(one["ip"] for one in held if one.get("ip") and one.get("ipMode", "VIP") == "VIP")
 

@@ -268,7 +268,7 @@ class Run:
         return columns
 
     def _update_after(self, column: int, keys: Keys) -> bool:
-        """Updates scores and feasibility after a pod was placed in the column. False: the run must end."""
+        """Updates scores and feasibility after a pod was placed on the node at index ``column``. False: stop here."""
         score = self._table.after_one_more(column)
         if score == BLOCKED:
             self._locally_feasible[column] = self.feasible[column] = False

@@ -44,7 +44,7 @@ MAX_TICKS = 1_000
 """Ticks processed at once after a pause. After that many, any leadership and any read lease has ended."""
 NOT_TAKEN = 0
 TOO_LATE = -1
-"""``Placed`` messages have these in place of an index."""
+"""Values of ``Placed.index`` for a command that the leader did not append. NOT_TAKEN: retry. TOO_LATE: give up."""
 LIFE_BITS = 28
 """Low bits of a token, which number the requests of one run of a member. The higher bits identify the run."""
 

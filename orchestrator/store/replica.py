@@ -33,7 +33,7 @@ SNAPSHOT_BYTES = 64 << 20
 KEPT_ENTRIES = 8_192
 """Applied entries kept in memory for members that lag. A member that lags more gets a snapshot."""
 KEPT_BYTES = 32 << 20
-"""The maximum total payload of those entries."""
+"""The maximum total payload of the applied entries that are kept in memory (``KEPT_ENTRIES``)."""
 EVERYTHING = 1 << 62
 """An index that no log reaches."""
 

@@ -38,7 +38,7 @@ class Sessions:
     def __init__(self, secret: bytes | None) -> None:
         self._secret = secret
         self._links: dict[str, tuple[Identity, float]] = {}
-        """Code to identity and end of validity, oldest first."""
+        """For each one-time login code, oldest first: the user that it logs in, and when it expires."""
 
     def link(self, who: Identity, now: float) -> str:
         """A code that ``open`` accepts once."""

@@ -69,7 +69,7 @@ class _Vetting:
                 self._rule(Rule(each, place), place, path.child(RULES).index(position), context)
 
     def _form(self, given: Object, schema: Object, path: Path) -> None:
-        """The errors that can be seen without the language."""
+        """Records the errors in a rule that can be found without compiling its CEL expression."""
         rule, message = (given.get("rule") or "").strip(), given.get("message") or ""
         found = self.malformed
         if not rule:

@@ -108,7 +108,7 @@ _ADDRESSES = _encode("podIPs")
 
 
 def binding(body: bytes) -> tuple[bytes, list[str]] | None:
-    """Take the pod's own texts out of a binding. Returns None if only ``take_out`` can do it."""
+    """The binding with pod name, pod uid and node name blanked, and these three values. None: use ``take_out``."""
     try:
         found = _binding(body)
     except msgspec.ValidationError:

@@ -41,8 +41,8 @@ class KubeletRoot:
             (self.real / name).mkdir(parents=True, exist_ok=True)
 
     def share(self, path: Path) -> None:
-        """Let mounts below the node's directory pass to containers and back, if ``path`` is in it. Others are the
-        machine's own. Blocking. Raises ``RuntimeFailure``."""
+        """Let mounts below the node's directory pass to containers and back, if ``path`` is in it. Other paths
+        keep the machine's own mount propagation. Blocking. Raises ``RuntimeFailure``."""
         if self._shared or not path.resolve().is_relative_to(self.node):
             return
         if is_shared(self.node, MOUNTS.read_text()):

@@ -76,7 +76,10 @@ class HardSession:
             constraint.placed(column)
 
     def groups(self, candidates: Mask) -> HardGroups | None:
-        """The same results for groups of nodes, for a run without other cluster-wide plugins. None: too many groups."""
+        """This filter, evaluated per group of nodes instead of per node. None if there are too many groups.
+
+        Used only when no other plugin depends on the pods of other nodes.
+        """
         return hard_groups(self._constraints, candidates)
 
 

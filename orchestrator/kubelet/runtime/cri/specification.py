@@ -173,7 +173,7 @@ def _selinux(confinement: Confinement) -> api.SELinux | None:
 
 
 def _profile(profile: str, reference: str) -> api.Profile:
-    """``reference`` names the profile if it is neither empty nor unconfined."""
+    """The CRI security profile: the runtime's default, unconfined, or else the local profile ``reference``."""
     if profile in ("", UNCONFINED):
         return api.Profile(profile_type=api.Profile.UNCONFINED if profile else api.Profile.RUNTIME_DEFAULT)
     return api.Profile(profile_type=api.Profile.LOCALHOST, localhost_ref=reference)

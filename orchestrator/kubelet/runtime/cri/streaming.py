@@ -18,7 +18,7 @@ PORT_PROTOCOL = "portforward.k8s.io"
 CONNECT_SECONDS = 10.0
 READ_BYTES = 64 * 1024
 CHANNELS = {"stdout": 1, "data": 1, "stderr": 2}
-"""The number that sessions give to a stream's output."""
+"""For each SPDY stream type, the channel number under which a session passes on its output."""
 INPUTS = ("stdin", "data")
 
 
