@@ -134,6 +134,10 @@ class NodeFactory:
         """Change settings that all nodes share, by the names of ``NodeConfig``. Call it before the first is created."""
         self._node = msgspec.structs.replace(self._node, **settings)
 
+    def use_docker(self, engine: Engine, network: DockerNetwork) -> None:
+        """Put the pods into a network that somebody else creates. ``release`` removes it after them."""
+        self._engine, self._docker_network = engine, network
+
     async def prepare(self) -> None:
         """Prepare what the nodes of this machine share; call it before the first is created."""
         if self.runtime == "cri" and self._config.runtime == "auto":
