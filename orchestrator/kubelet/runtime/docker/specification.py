@@ -21,6 +21,9 @@ IMAGE_NAME = "podium.dev/image"
 MESSAGE_FILE = "podium.dev/termination-message-file"
 MESSAGE_FROM_LOG = "podium.dev/termination-message-from-log"
 SANDBOX_NAME = "POD"
+LOG = {"Type": "json-file", "Config": {"max-size": str(10 * 2**20), "max-file": "2"}}
+"""A log begins a new file at 10 MiB, and one older file is kept. The engine's own default has no limit, and some of its
+drivers cannot be read."""
 Spec = dict[str, Any]
 
 
@@ -127,6 +130,7 @@ def _host(config: ContainerConfig, joined: Joined, message_file: str) -> Spec:
         "IpcMode": "host" if config.sharing.host_ipc else f"container:{joined.sandbox}",
         "PidMode": _processes(config.sharing.processes, joined),
         "RestartPolicy": {"Name": "no"},
+        "LogConfig": LOG,
         "Binds": [*binds, f"{message_file}:{config.termination_message_path}"],
         "ReadonlyRootfs": config.read_only_root,
         "Privileged": config.privileged,
