@@ -12,7 +12,7 @@ from orchestrator.cli.terminal import CommandError
 from orchestrator.daemon import datadir
 
 MADE = (
-    *("nftables", "joined"),
+    *("nftables", "network", "joined"),
     *("store", "pki", "pods", "volumes", "claims", "nodes", "kubeconfig", "daemon.json", "daemon.log", "identity"),
     *("service-range", "history", members.FOUNDERS, members.JOIN),
 )

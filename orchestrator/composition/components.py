@@ -75,6 +75,8 @@ class Components:
         self._make_door = make_door
         self.network = Network(config)
         self.nodes = NodeFactory(config, system.clock, system.random_for("nodes"), self.network.nameservers)
+        if self.network.contained is not None:
+            self.nodes.use_docker(self.network.contained.engine, self.network.contained.network)
         self.kubelet_ports: dict[str, int] = {}
         """The ports of nodes that have one. Set before their kubelets are made."""
         self._spawn_informer = spawn_informer
@@ -185,6 +187,8 @@ class Components:
             "kubelet_of": kubelet_of,
             "second_pool": machine_pool(self._config),
             "pool": self._config.balancer_pool,
+            "on_loopback": self.network.balancers_on_loopback,
+            "first_port": self.network.first_port,
             "enforced": lambda: self.maker("policies") is not None,
         }
         options = {name: known[name] for name in entry.options}

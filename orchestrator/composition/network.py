@@ -1,6 +1,7 @@
 """Creates the cluster's network: reachable Service addresses, the proxy and DNS.
 
-Clusters of simulated nodes have none of these. Only a daemon with ``config.kernel`` changes the kernel's routes.
+Clusters of simulated nodes have none of these. Only a daemon with ``config.kernel`` changes the kernel's routes; on
+Docker, others have the addresses of Services in a container (``contained``).
 """
 
 from __future__ import annotations
@@ -26,12 +27,15 @@ from orchestrator.composition.second_family import check_machine, forward_ipv6, 
 from orchestrator.daemon import machine
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.errors import ConfigError
+from orchestrator.daemon.service_range import is_contained
 from orchestrator.dns.resolv import nameservers
+from orchestrator.kubelet.runtime.docker.address import find_address
 from orchestrator.proxy.addresses import LoopbackAddresses, RoutedAddresses, ServiceAddresses
 
 if TYPE_CHECKING:
     from orchestrator.client.client import Client
     from orchestrator.client.kinds import Kind
+    from orchestrator.composition.contained import ContainedAddresses
     from orchestrator.dns.server import DnsServer
     from orchestrator.gateway.router import GatewayRouter
     from orchestrator.ingress.router import Router
@@ -47,6 +51,7 @@ DNS_HOST_NUMBER = 10
 DNS_PORT = 53
 UNPRIVILEGED_DNS_PORT = 5353
 RESOLV_CONF = Path("/etc/resolv.conf")
+FIRST_PORT = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
 
 log = Log(name="orchestrator.network")
 
@@ -69,13 +74,16 @@ class Network:
                 raise ConfigError("listen", text)
             if config.load_balancer_addresses and not routed:
                 raise ConfigError("loadBalancerAddresses", "expected a daemon that runs as root and may change routes")
-        self._addresses: ServiceAddresses = (
+        self.contained = _contained(config) if self._real and not config.kernel else None
+        """The network container, if the cluster has one."""
+        self._sockets = self.contained.sockets if self.contained else None
+        self._addresses: ServiceAddresses = self.contained or (
             RoutedAddresses(config.service_cidr, str(config.data_dir))
             if routed
             else LoopbackAddresses(config.service_cidr)
         )
         self._mark = Mark(config.data_dir) if routed and config.data_dir is not None else None
-        self._reachable = routed or loopback
+        self._reachable = routed or loopback or self.contained is not None
         self._several_addresses = routed
         self.node_network: ipaddress.IPv4Network | None = None
         """The addresses of this machine's nodes. None: all nodes have 127.0.0.1. Known after ``prepare``."""
@@ -88,7 +96,7 @@ class Network:
     def nameservers(self) -> tuple[str, ...]:
         """The name servers of containers: cluster DNS, if it listens on port 53 and containers reach it."""
         routed = self._several_addresses and self._reachable  # a loopback address is another one in each container
-        return (self._dns_address,) if routed and self._privileged else ()
+        return (self._dns_address,) if self.contained or (routed and self._privileged) else ()
 
     @property
     def _privileged(self) -> bool:
@@ -102,6 +110,8 @@ class Network:
         except OSError as error:
             self._reachable = False
             log.warning("cluster addresses are not reachable from this machine", reason=str(error))
+        if self._real and not self._config.kernel and self.contained is None:
+            _warn_of_missing_container(self._config, reachable=self._reachable)
         if self._several_addresses and not self._config.node_address:
             await self._prepare_nodes()
         if self._real and self._config.service_ipv6 is not None:
@@ -133,7 +143,8 @@ class Network:
     def node_address(self, name: str) -> str:
         """The address of a node of this machine. Call it after ``prepare``."""
         if self.node_network is None:
-            return self._config.node_address or LOOPBACK
+            gateway = self.contained.gateway if self.contained else ""
+            return self._config.node_address or gateway or LOOPBACK
         return str(self.node_network[node_names(self._config).index(name) + 1])
 
     def node_ipv6(self, name: str) -> str:
@@ -151,12 +162,28 @@ class Network:
         """Whether programs and pods on this machine reach Service addresses. Known after ``prepare``."""
         return self._reachable
 
+    @property
+    def balancers_on_loopback(self) -> bool:
+        """Whether load balancers need other addresses than those of the cluster, which only pods reach."""
+        return self.contained is not None and not self.contained.gateway
+
+    def first_port(self) -> int:
+        """The lowest port at which this process may listen."""
+        if not self._real or self._privileged:
+            return 0
+        try:
+            return int(FIRST_PORT.read_text())
+        except OSError:
+            return 1024
+
     def assume(
         self, reachable: bool, node_network: str, pod_interfaces: bool = True, node_ipv6_network: str = ""
     ) -> None:
         """Used in a worker process: takes over what the daemon's process has found out."""
         self.pod_interfaces = pod_interfaces
         self._reachable = reachable
+        if self.contained is not None:
+            self.contained.reach_pods()
         self.node_network = ipaddress.IPv4Network(node_network) if node_network else None
         self.node_ipv6_network = ipaddress.IPv6Network(node_ipv6_network) if node_ipv6_network else None
 
@@ -192,10 +219,11 @@ class Network:
                 informers,
                 recorder,
                 place,
-                lambda random, clock: UserspaceDataplane(random, clock.monotonic),
+                lambda random, clock: UserspaceDataplane(random, clock.monotonic, self._sockets),
                 self._rules(SERVICE_RULES, _translator),
                 self._addresses,
                 self._config.balancer_pool,
+                self._sockets,
             )
 
         return make
@@ -280,9 +308,34 @@ class Network:
         from orchestrator.dns.server import DnsServer
 
         upstream = _upstream(self._dns_address)
-        port = DNS_PORT if self._privileged else UNPRIVILEGED_DNS_PORT
-        domain = self._config.cluster_domain
-        return lambda: DnsServer(informers, domain=domain, host=self._dns_address, port=port, upstream=upstream)
+        port = DNS_PORT if self._privileged or self.contained else UNPRIVILEGED_DNS_PORT
+        domain, host, sockets = self._config.cluster_domain, self._dns_address, self._sockets
+        return lambda: DnsServer(informers, domain=domain, host=host, port=port, upstream=upstream, sockets=sockets)
+
+
+def _contained(config: ClusterConfig) -> ContainedAddresses | None:
+    if not is_contained(config) or not _has_docker(config):
+        return None
+    from orchestrator.composition.contained import ContainedAddresses
+
+    return ContainedAddresses(config)
+
+
+def _has_docker(config: ClusterConfig) -> bool:
+    """Whether pods run on an engine that has a socket on this machine."""
+    with suppress(ValueError):
+        return config.runtime in ("auto", "docker") and find_address().is_usable()
+    return False
+
+
+def _warn_of_missing_container(config: ClusterConfig, *, reachable: bool) -> None:
+    if config.listen is None:
+        return  # an embedded cluster
+    if _has_docker(config):
+        remedy = "run the daemon as root, or create the cluster again with an engine of this machine"
+        log.warning("pods reach neither Services nor DNS", range=config.service_cidr, remedy=remedy)
+    elif not reachable and is_contained(config):
+        log.warning("the addresses of Services need Docker, with which they were chosen", range=config.service_cidr)
 
 
 def advertised(config: ClusterConfig) -> str:

@@ -9,6 +9,8 @@ CONTAINERS = "containers"
 """The directory of a node that runs containers on Docker."""
 CRI = "cri"
 """The directory of a node that runs containers with containerd or CRI-O."""
+NETWORK = "network"
+"""The directory of a cluster whose Services have their addresses in the network container."""
 
 
 def owner(data_dir: Path | None) -> str:

@@ -8,8 +8,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from orchestrator.composition.owners import CONTAINERS, CRI, owner
+from orchestrator.composition.owners import CONTAINERS, CRI, NETWORK, owner
 from orchestrator.composition.rules import release_rules
+from orchestrator.daemon.service_range import kept_ranges
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
@@ -56,7 +57,6 @@ async def _end_processes(directory: Path) -> None:
 async def release_network(directory: Path) -> None:
     """Remove the bridge, the routes to pods and nodes, and the rules. Raises ``OSError``."""
     from orchestrator.composition.node_addresses import NodeAddresses
-    from orchestrator.daemon.service_range import kept_ranges
     from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
     from orchestrator.kubelet.runtime.process.firewall import disallow_services
     from orchestrator.routing.kernel import Kernel
@@ -95,7 +95,7 @@ async def delete_trees(folders: Sequence[Path], used: Engine | None) -> None:
 
 def engine_of(directory: Path) -> Engine | None:
     """The engine in which the nodes of a data directory had their containers; None if there is none."""
-    if not any(directory.glob(f"nodes/*/{CONTAINERS}")):
+    if not any(directory.glob(f"nodes/*/{CONTAINERS}")) and not kept_ranges(directory / NETWORK):
         return None
     from orchestrator.kubelet.runtime.docker.engine import Engine
 

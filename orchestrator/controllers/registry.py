@@ -93,7 +93,12 @@ CONTROLLERS: list[Registered] = [
     Registered("network-policy", "services.network_policy:NetworkPolicies", "network-policy-controller", ("enforced",)),
     Registered("service-cidr", "services.service_ranges:ServiceRanges", "service-cidrs-controller"),
     Registered("ip-address", "services.ip_addresses:IpAddresses", "ip-address-controller"),
-    Registered("load-balancer", "services.load_balancer:LoadBalancers", "service-controller", ("pool",)),
+    Registered(
+        "load-balancer",
+        "services.load_balancer:LoadBalancers",
+        "service-controller",
+        ("pool", "on_loopback", "first_port"),
+    ),
     Registered("endpoints", "services.endpoints:EndpointsWriter", "endpoint-controller"),
     Registered("garbage-collector", "machinery.garbage:GarbageCollector", "generic-garbage-collector"),
     Registered("node-ipam", "nodes.pod_ranges:PodRanges", "node-controller", ("second_pool",)),

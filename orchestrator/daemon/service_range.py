@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import fields, replace
 from pathlib import Path
 
+from orchestrator.composition.owners import NETWORK
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.errors import StartError
 
@@ -25,6 +26,8 @@ PREFIX = 18
 start at the same time would all take the first."""
 LOOPBACK = ipaddress.IPv4Network("127.96.0.0/12")
 """Always local, so a daemon that may not change routes uses it. Programs of this machine reach Services there."""
+CONTAINED = ipaddress.IPv4Network("10.160.0.0/11")
+"""Such a daemon on Docker takes one network of this range for Services and pods: see ``engine_range``."""
 DNS_HOST_NUMBER, DNS_PORTS = 10, (53, 5353)
 """Where the DNS server of another such daemon listens, depending on its user."""
 
@@ -35,21 +38,67 @@ def with_own_range(config: ClusterConfig, is_local: Callable[[str], bool] | None
     A configured range stays, and so does that of members: all of them serve the same Services. ``is_local`` says
     whether an address is one of this machine.
     """
-    if config.service_cidr != DEFAULT or config.member or config.runtime == "simulated":
+    if config.member or config.runtime == "simulated":
         return config
     assert config.data_dir is not None
+    if config.service_cidr != DEFAULT:
+        if not config.kernel:
+            _contain_configured(config, config.data_dir)
+        return config
     path = config.data_dir / FILE
     if path.exists():
         return replace(config, service_cidr=path.read_text().strip())
     if (config.data_dir / "store").exists():
         return config  # a data directory of a version that did not choose a range
     owner = str(config.data_dir)
-    found = next(_free(owner, is_local or is_local_address) if config.kernel else _free_loopback(owner), None)
+    if config.kernel:
+        found = next(_free(owner, is_local or is_local_address), None)
+    else:
+        found = _contain(config, config.data_dir) or next(_free_loopback(owner), None)
     if found is None:
         network = OTHERS if config.kernel else LOOPBACK
         raise StartError(f"expected a free range for Services in {network}: set serviceCIDR")
     _keep(path, found)
     return replace(config, service_cidr=found)
+
+
+def _contain(config: ClusterConfig, data_dir: Path) -> str | None:
+    """A range for the network container; None if there can be no such container."""
+    from orchestrator.daemon.engine_range import engine_ranges
+
+    ranges = engine_ranges(config)
+    if ranges is None:
+        return None
+    left = [ranges.own] if ranges.own is not None and ranges.own.subnet_of(CONTAINED) else []
+    whole = next(filter(ranges.is_free, (*left, *_candidates(str(data_dir), CONTAINED))), None)
+    if whole is None:
+        return None
+    services = str(next(whole.subnets()))
+    _keep_contained(data_dir, services)
+    return services
+
+
+def _contain_configured(config: ClusterConfig, data_dir: Path) -> None:
+    """The network container gets a configured range if the neighbouring one of the same size is free too, for pods."""
+    if config.service_ipv6 is not None or is_contained(config):
+        return
+    services = ipaddress.IPv4Network(config.service_cidr)
+    if not services.is_loopback:
+        from orchestrator.daemon.engine_range import engine_ranges
+
+        ranges = engine_ranges(config)
+        if ranges is not None and ranges.is_free(services.supernet()):
+            _keep_contained(data_dir, config.service_cidr)
+
+
+def _keep_contained(data_dir: Path, services: str) -> None:
+    (data_dir / NETWORK).mkdir(mode=0o700, parents=True, exist_ok=True)  # whoever enters it gets sockets
+    _keep(data_dir / NETWORK / FILE, services)
+
+
+def is_contained(config: ClusterConfig) -> bool:
+    """Whether the range of Services was chosen for the network container."""
+    return config.data_dir is not None and kept_ranges(config.data_dir / NETWORK) == [config.service_cidr]
 
 
 def kept_ranges(data_dir: Path) -> list[str]:

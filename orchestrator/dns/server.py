@@ -7,9 +7,10 @@ queries run in tasks of their own, limited by ``upstream.MAX_IN_FLIGHT``.
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import msgspec
 from dnslib import RCODE, DNSError, DNSRecord
@@ -24,6 +25,9 @@ from orchestrator.dns.aliases import complete, open_alias
 from orchestrator.dns.answer import answer, pack_for_udp
 from orchestrator.dns.upstream import Upstream
 from orchestrator.dns.zone import SERVICE_LABEL, Zone, endpoints_of, service_of
+
+if TYPE_CHECKING:
+    from orchestrator.routing.sockets import ContainerSockets
 
 MAX_TCP_CONNECTIONS = 128
 TCP_IDLE_SECONDS = 10.0
@@ -47,12 +51,25 @@ class Listen(Tell):
     """Try again to open the sockets."""
 
 
+class Reopen(Tell):
+    """The network container has started: the sockets in an earlier one are useless."""
+
+
 class DnsServer(Actor):
-    """``port`` 0 chooses a free one. ``upstream`` are the name servers for names outside ``domain``."""
+    """``port`` 0 chooses a free one. ``upstream`` are the name servers for names outside ``domain``. With ``sockets``,
+    ``host`` is an address of the network container."""
 
     def __init__(
-        self, informers: Informers, *, domain: str, host: str, port: int = 53, upstream: Sequence[str] = ()
+        self,
+        informers: Informers,
+        *,
+        domain: str,
+        host: str,
+        port: int = 53,
+        upstream: Sequence[str] = (),
+        sockets: ContainerSockets | None = None,
     ) -> None:
+        self._sockets = sockets
         self._informers = informers
         self._domain = domain
         self._host = host
@@ -68,17 +85,21 @@ class DnsServer(Actor):
     async def start(self) -> None:
         self._services = await self._informers.subscribe(SERVICES, self.context.ref, _keys)
         self._slices = await self._informers.subscribe(ENDPOINTSLICES, self.context.ref, _keys)
-        await self._listen()
+        if self._sockets is None:
+            await self._listen()
+        else:
+            self.context.task(self._sockets.watch(lambda: self.context.send_after(0, Reopen())), "network container")
 
     async def _listen(self) -> None:
         """Open both sockets. If the address is in use, log it once and retry."""
         try:
             if self._udp is None:
-                self._udp, _ = await asyncio.get_running_loop().create_datagram_endpoint(
-                    lambda: _Datagrams(self), local_addr=(self._host, self._port)
-                )
+                at = await self._bound(socket.SOCK_DGRAM) or {"local_addr": (self._host, self._port)}
+                self._udp, _ = await asyncio.get_running_loop().create_datagram_endpoint(lambda: _Datagrams(self), **at)
                 self._port = self._udp.get_extra_info("sockname")[1]
-            self._tcp = await asyncio.start_server(self._serve, self._host, self._port)
+            if self._tcp is None:
+                at = await self._bound(socket.SOCK_STREAM) or {"host": self._host, "port": self._port}
+                self._tcp = await asyncio.start_server(self._serve, **at)
         except OSError as error:
             if not self._refused:
                 self.context.log.warning("DNS cannot listen", address=f"{self._host}:{self._port}", reason=str(error))
@@ -87,11 +108,19 @@ class DnsServer(Actor):
         else:
             self._refused = False
 
+    async def _bound(self, kind: socket.SocketKind) -> dict[str, Any]:
+        """The argument with a socket of the network container; none if there is no such container."""
+        return {} if self._sockets is None else {"sock": await self._sockets.bound(self._host, self._port, kind)}
+
     async def stop(self, exit: Exit) -> None:
+        self._close()
+
+    def _close(self) -> None:
         if self._udp is not None:
             self._udp.close()
         if self._tcp is not None:
             self._tcp.close()
+        self._udp = self._tcp = None
 
     async def receive(self, message: Any) -> Any:
         match message:
@@ -100,6 +129,9 @@ class DnsServer(Actor):
             case Enqueue():
                 self._update_slices(self._slices, message.keys)
             case Listen():
+                await self._listen()
+            case Reopen():
+                self._close()
                 await self._listen()
             case DnsStatus():
                 return DnsStatistics(self._host, self._port, self._questions, self._forwarded, self._failed)

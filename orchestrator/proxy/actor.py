@@ -10,7 +10,7 @@ import random
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from actors import Actor, Ask, Clock, Exit, Tell
 from actors.log import Log
@@ -26,9 +26,12 @@ from orchestrator.proxy.addresses import LoopbackAddresses, ServiceAddresses, is
 from orchestrator.proxy.dataplane import Dataplane, DataplaneStatistics, Failure
 from orchestrator.proxy.errors import RulesError
 from orchestrator.proxy.health import Check, HealthChecks, Site, checks
-from orchestrator.proxy.plan import plan
+from orchestrator.proxy.plan import Plan, plan
 from orchestrator.proxy.portals import FORWARDED, SERVICE_LABEL, Front, Place, Portal, is_translatable, portals
 from orchestrator.proxy.sources import own_addresses
+
+if TYPE_CHECKING:
+    from orchestrator.routing.sockets import ContainerSockets
 
 RETRY_SECONDS = 5.0
 """Delay before portals that could not be opened, because the port is in use, are tried again."""
@@ -50,6 +53,10 @@ class Retry(Tell):
     """Try again to open the portals that failed."""
 
 
+class Reopen(Tell):
+    """The network container has started: the listeners in an earlier one are useless."""
+
+
 class ProxyStatus(Ask[DataplaneStatistics]):
     """Ask for the statistics of the dataplane."""
 
@@ -66,12 +73,15 @@ class Proxy(Actor):
         translator: Translator | None = None,
         addresses: ServiceAddresses | None = None,
         pool: Sequence[IPv4Network] = (),
+        sockets: ContainerSockets | None = None,
     ) -> None:
         """``translator`` None: pods connect to the same listeners as programs of this machine.
 
         ``addresses`` makes those reachable that Services have from additional ServiceCIDRs, and those that load
-        balancers have from ``pool``: this machine then answers for them in its network.
+        balancers have from ``pool``: this machine then answers for them in its network. ``sockets`` are those with
+        which the dataplane listens in the network container.
         """
+        self._sockets = sockets
         self._informers = informers
         self._recorder = recorder
         self._place = place
@@ -105,6 +115,8 @@ class Proxy(Actor):
         ref = self.context.ref
         self._services = await self._informers.subscribe(SERVICES, ref, _service_keys)
         await self._informers.subscribe(ENDPOINTSLICES, ref, _slice_keys)
+        if self._sockets is not None:
+            self.context.task(self._sockets.watch(lambda: self.context.send_after(0, Reopen())), "network container")
 
     async def receive(self, message: Any) -> Any:
         match message:
@@ -114,6 +126,10 @@ class Proxy(Actor):
                 await self._sync()
             case Retry():
                 self._retrying = False
+                await self._sync()
+            case Reopen() if self._sockets is not None:
+                lost = (front for front in self._dataplane.observed() if self._sockets.has(front.address))
+                await self._dataplane.apply(Plan(close=tuple(lost)))
                 await self._sync()
             case ProxyStatus():
                 return self._dataplane.statistics()
@@ -241,6 +257,8 @@ class Proxy(Actor):
         view = self._services.get_key(failure.portal.service)
         if view is None or (failure.errno == errno.EADDRNOTAVAIL and front.address in own_addresses(view.object)):
             return  # The load balancer's address need not be one of this machine: the kernel sends its clients on.
+        if failure.errno == errno.ENOTCONN:
+            return  # The network container is starting. If that fails, the log says why.
         if self._reported.get(front) != failure.reason:
             text = f"cannot listen on {front.protocol} {in_url(front.address)}:{front.port}: {failure.reason}"
             self._recorder.event(involved(SERVICES, view), WARNING, "ListenFailed", text, action="Listening")

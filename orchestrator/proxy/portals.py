@@ -94,11 +94,26 @@ def _is_foreign(metadata: Object) -> bool:
 def _outside(service: Object, port: Object, place: Place) -> Iterator[tuple[str, int]]:
     """The addresses and ports besides those of the cluster."""
     spec = service["spec"]
+    replaced = _replaced(service, port) if spec.get("type") == "LoadBalancer" else {}
+    yield from replaced.items()
     for address in (*(spec.get("externalIPs") or ()), *own_addresses(service)):
-        yield address, port["port"]
+        if address not in replaced:
+            yield address, port["port"]
     if port.get("nodePort") and spec.get("type") in ("NodePort", "LoadBalancer"):
         for address in place.node_addresses:
             yield address, port["nodePort"]
+
+
+def _replaced(service: Object, port: Object) -> dict[str, int]:
+    """The loopback addresses of Podium's own load balancer at which the status names another port for ``port``."""
+    spec = service["spec"]
+    if spec.get("loadBalancerClass"):
+        return {}
+    found = {}
+    for one in ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ():
+        if one.get("ip", "").startswith("127.") and len(one.get("ports") or ()) == len(spec["ports"]):
+            found[one["ip"]] = one["ports"][spec["ports"].index(port)]["port"]
+    return {address: number for address, number in found.items() if number != port["port"]}
 
 
 def _affinity_seconds(spec: Object) -> int:

@@ -37,10 +37,10 @@ class TcpPortal:
     def connections(self) -> int:
         return len(self._connections)
 
-    async def open(self) -> None:
-        """Raises ``OSError`` if the address is not local or the port is in use."""
+    async def open(self, own: socket.socket | None = None) -> None:
+        """``own`` is bound to the front already. Raises ``OSError`` if the address is not local or in use."""
         front = self.balancer.portal.front
-        at = place(front.address, front.port)
+        at = place(front.address, front.port) if own is None else {"sock": own}
         self._server = await asyncio.start_server(self._accept, **at, backlog=BACKLOG, limit=COPY_BYTES)
 
     def update(self, portal: Portal) -> None:

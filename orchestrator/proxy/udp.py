@@ -38,11 +38,13 @@ class UdpPortal(asyncio.DatagramProtocol):
     def connections(self) -> int:
         return len(self._sessions)
 
-    async def open(self) -> None:
+    async def open(self, own: socket.socket | None = None) -> None:
+        """``own`` is bound to the front already."""
         front = self.balancer.portal.front
         loop = asyncio.get_running_loop()
         if ":" in front.address:
             own = bound(front.address, front.port, socket.SOCK_DGRAM)
+        if own is not None:
             await loop.create_datagram_endpoint(lambda: self, sock=own)
         else:
             await loop.create_datagram_endpoint(lambda: self, local_addr=(front.address, front.port))

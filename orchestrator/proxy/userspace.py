@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import random
+import socket
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from orchestrator.proxy.balancer import Balancer
 from orchestrator.proxy.dataplane import DataplaneStatistics, Failure
@@ -12,13 +14,19 @@ from orchestrator.proxy.portals import Front, Portal
 from orchestrator.proxy.tcp import TcpPortal
 from orchestrator.proxy.udp import UdpPortal
 
+if TYPE_CHECKING:
+    from orchestrator.routing.sockets import ContainerSockets
+
 _FORWARDERS: dict[str, type[TcpPortal] | type[UdpPortal]] = {"TCP": TcpPortal, "UDP": UdpPortal}
 
 
 class UserspaceDataplane:
-    """``now`` returns monotonic seconds, for session affinity."""
+    """``now`` returns monotonic seconds, for session affinity. ``sockets`` has addresses that this machine has not."""
 
-    def __init__(self, random_: random.Random, now: Callable[[], float]) -> None:
+    def __init__(
+        self, random_: random.Random, now: Callable[[], float], sockets: ContainerSockets | None = None
+    ) -> None:
+        self._sockets = sockets
         self._random = random_
         self._now = now
         self._open: dict[Front, TcpPortal | UdpPortal] = {}
@@ -32,7 +40,7 @@ class UserspaceDataplane:
         for portal in plan.open:
             forwarder = _FORWARDERS[portal.front.protocol](Balancer(portal, self._random), self._now)
             try:
-                await forwarder.open()
+                await forwarder.open(await self._bound(portal.front))
             except OSError as error:
                 failures.append(Failure(portal, error.strerror or str(error), error.errno or 0))
             else:
@@ -40,6 +48,13 @@ class UserspaceDataplane:
         for portal in plan.update:
             self._open[portal.front].update(portal)
         return failures
+
+    async def _bound(self, front: Front) -> socket.socket | None:
+        """None: the address is one of this machine. Raises ``OSError``."""
+        if self._sockets is None or not self._sockets.has(front.address):
+            return None
+        kind = socket.SOCK_STREAM if front.protocol == "TCP" else socket.SOCK_DGRAM
+        return await self._sockets.bound(front.address, front.port, kind)
 
     def _drain(self, forwarder: TcpPortal | UdpPortal) -> None:
         forwarder.close()

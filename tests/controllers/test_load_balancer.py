@@ -68,3 +68,33 @@ async def test_a_load_balancer_gets_the_address_that_it_asks_for() -> None:
         assert [one["ip"] for one in addresses["any"]] == ["192.0.2.1"], "devices may refuse one that ends with 0"
         assert [one["ip"] for one in addresses["web"]] == ["192.0.2.7"]
         assert addresses["other"] is None
+
+
+async def test_reserved_ports_at_loopback_addresses_are_replaced_and_named() -> None:
+    async with served("load-balancer", on_loopback=True, first_port=lambda: 1024) as s:
+        ports = [{"name": "a", "port": 80}, {"name": "b", "port": 8080}]
+        await s.client.create(SERVICES, service("web", type="LoadBalancer", ports=ports))
+        bare = service("bare", type="LoadBalancer", ports=ports, allocateLoadBalancerNodePorts=False)
+        await s.client.create(SERVICES, bare)
+        await s.settle()
+
+        async def status(name: str) -> tuple[Any, Any]:
+            found = await s.client.get(SERVICES, name, "default")
+            [ingress] = found["status"]["loadBalancer"]["ingress"]
+            assert ingress["ip"] == found["spec"]["clusterIP"].replace("10.", "127.", 1)
+            return [one["port"] for one in ingress.get("ports", ())], found["spec"]["ports"][0].get("nodePort")
+
+        named, node_port = await status("web")
+        assert named == [node_port, 8080]
+        assert await status("bare") == ([16080, 8080], None)
+        await s.client.patch(SERVICES, "bare", "default", {"spec": {"ports": ports[1:]}})
+        await s.settle()
+        assert await status("bare") == ([], None)
+
+
+async def test_ports_at_other_addresses_are_not_replaced() -> None:
+    async with served("load-balancer", first_port=lambda: 1024) as s:
+        await s.client.create(SERVICES, service("web", type="LoadBalancer"))
+        await s.settle()
+        [ingress] = (await s.client.get(SERVICES, "web", "default"))["status"]["loadBalancer"]["ingress"]
+        assert "ports" not in ingress

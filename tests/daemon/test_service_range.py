@@ -40,7 +40,7 @@ def test_a_configured_range_and_that_of_existing_data_stay(tmp_path: Path) -> No
 
 
 def test_a_daemon_that_may_not_change_routes_uses_loopback_addresses(tmp_path: Path) -> None:
-    ordinary = replace(config(tmp_path / "one"), kernel=False)
+    ordinary = replace(config(tmp_path / "one"), kernel=False, runtime="process")
     first = with_own_range(ordinary).service_cidr
     assert first.startswith("127.")
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as dns:

@@ -147,3 +147,16 @@ def test_each_address_leads_to_endpoints_of_its_own_family() -> None:
         ("fd00::9", 80): six,
         ("::1", 30080): six,
     }
+
+
+def test_a_load_balancer_on_loopback_listens_at_the_ports_of_its_status() -> None:
+    ports = [{"name": "a", "port": 80}, {"name": "b", "port": 9000}]
+    spec = {"type": "LoadBalancer", "clusterIP": "10.160.0.9", "ports": ports}
+    status = {"loadBalancer": {"ingress": [{"ip": "127.160.0.9", "ports": [{"port": 8080}, {"port": 9000}]}]}}
+
+    def listened(**more: str) -> set[int]:
+        found = {"metadata": {"name": "web", "namespace": "default"}, "spec": spec | more, "status": status}
+        return {front.port for front in portals(found, [], Place()) if front.address == "127.160.0.9"}
+
+    assert listened() == {8080, 9000}
+    assert listened(loadBalancerClass="example.com/lb") == {80, 9000}

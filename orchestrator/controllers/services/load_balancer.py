@@ -3,11 +3,14 @@
 It is one of ``pool``, at which other machines of the network reach the Service. Without a pool it is the cluster
 address, which programs on this machine and pods reach: two Services may both use port 80, and the address survives
 restarts. A Service with a ``loadBalancerClass`` belongs to another controller.
+
+Without privileges the address can be one of 127.0.0.0/8, at which the lowest ports are reserved for root. Others
+replace them, and the status lists all ports in the order of the spec.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any
@@ -20,11 +23,25 @@ from orchestrator.controllers.machinery.controller import Controller
 
 RETRY = timedelta(seconds=30)
 """How often a Service without an address looks for a free one."""
+LOOPBACK = "127."
+SHIFT = 8000
+"""Added to a reserved port that has no node port: 80 becomes 8080, and 443 becomes 8443."""
 
 
 class LoadBalancers(Controller, kind=SERVICES):
-    def __init__(self, *args: Any, pool: Sequence[IPv4Network] = (), **options: Any) -> None:
+    def __init__(
+        self,
+        *args: Any,
+        pool: Sequence[IPv4Network] = (),
+        on_loopback: bool = False,
+        first_port: Callable[[], int] = lambda: 0,
+        **options: Any,
+    ) -> None:
+        """``on_loopback``: this machine does not reach cluster addresses, so 127 replaces their first number.
+        ``first_port`` returns the lowest port that the proxy may take at loopback addresses."""
         super().__init__(*args, **options)
+        self._on_loopback = on_loopback
+        self._first_port = first_port
         self._pool = pool
         self._given: dict[str, str] = {}
         """The address of each Service by its uid. The cache may not show the newest ones yet."""
@@ -36,9 +53,14 @@ class LoadBalancers(Controller, kind=SERVICES):
         wanted = cluster = addresses(obj.spec)
         if self._pool:
             wanted = [found for one in cluster if (found := one if ":" in one else self._choose(obj))]
+        elif self._on_loopback:
+            wanted = [LOOPBACK + one.partition(".")[2] for one in cluster]
         made: list[Action] = []
-        if held(obj) != wanted:
-            made.append(SetStatus({"loadBalancer": {"ingress": [{"ip": address} for address in wanted] or None}}))
+        ports = usable_ports(obj.spec, self._first_port()) if wanted and wanted[0].startswith(LOOPBACK) else []
+        if held(obj) != wanted or _held_ports(obj) != ports:
+            ingress = [{"ip": address, **({"ports": ports} if ports else {})} for address in wanted]
+            made.append(SetStatus({"loadBalancer": {"ingress": ingress or None}}))
+            made += _replacements(obj.spec, wanted[0], ports) if ports else ()
         if len(wanted) < len(cluster):
             asked = obj.spec.get("loadBalancerIP")
             text = f"expected a free address of loadBalancerAddresses, found {asked or 'none'}"
@@ -75,9 +97,42 @@ def addresses(spec: Object) -> list[str]:
     return list(spec.get("clusterIPs") or ()) if spec.get("type") == "LoadBalancer" else []
 
 
+def usable_ports(spec: Object, first: int) -> list[Object]:
+    """The ports for the status, where those under ``first`` are replaced; none if there is nothing to replace.
+
+    The replacement is the node port, because ``kubectl get service`` shows it.
+    """
+    ports = spec.get("ports") or ()
+    if all(port["port"] >= first for port in ports):
+        return []
+    taken = {port["port"] for port in ports}
+    found: list[Object] = []
+    for port in ports:
+        number = port["port"]
+        if number < first:
+            number = port.get("nodePort") or number + SHIFT
+            while number in taken:
+                number += SHIFT
+        found.append({"port": number, "protocol": port.get("protocol", "TCP")})
+    return found
+
+
+def _replacements(spec: Object, address: str, ports: Sequence[Object]) -> list[Action]:
+    pairs = ((own["port"], used["port"]) for own, used in zip(spec["ports"], ports, strict=True))
+    text = "; ".join(f"port {own} needs root, served at {address}:{used}" for own, used in pairs if own != used)
+    return [Emit("PortReplaced", text)]
+
+
 def held(view: View) -> list[str]:
-    found: Iterable[Object] = (view.status.get("loadBalancer") or {}).get("ingress") or ()
-    return [one.get("ip") or "" for one in found]
+    return [one.get("ip") or "" for one in _ingress(view)]
+
+
+def _held_ports(view: View) -> list[Object]:
+    return [port for one in _ingress(view) for port in one.get("ports") or ()]
+
+
+def _ingress(view: View) -> Iterable[Object]:
+    return (view.status.get("loadBalancer") or {}).get("ingress") or ()
 
 
 def _is_plain(address: IPv4Address) -> bool:

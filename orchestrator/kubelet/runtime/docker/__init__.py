@@ -3,5 +3,6 @@
 In reading order: ``runtime`` (the interface), ``support`` (the fields of a pod that it serves), ``specification``
 (builds requests to create containers), ``reading`` (parses the engine's replies), ``session`` (exec and attach),
 ``localhost`` (port-forward), ``logs``, ``log_entries``, ``images``, ``mirrors``, ``pause`` (builds the image of
-sandboxes), ``tool`` (runs programs on the engine's machine), ``engine`` (the connection), ``address``, ``turns``.
+sandboxes), ``tool`` (runs programs on the engine's machine), ``engine`` (the connection), ``address``, ``turns``,
+``pod_network`` (a Docker network of the cluster's own), ``network_container`` (Service addresses without root).
 """

@@ -38,10 +38,42 @@ class DockerNetwork(NamedTuple):
     bridge: str
     range: ipaddress.IPv4Network
     ipv6: ipaddress.IPv6Network | None = None
+    pods: ipaddress.IPv4Network | None = None
+    """The part of ``range`` from which containers get their addresses. None: all of it."""
+
+    @property
+    def gateway(self) -> ipaddress.IPv4Address:
+        return (self.pods or self.range)[1]
 
 
 def named(owner: str) -> str:
     return f"podium-{owner}"
+
+
+def network_around(owner: str, services: ipaddress.IPv4Network) -> DockerNetwork:
+    """Pure: a network of which Services have one half and pods the other."""
+    whole = services.supernet()
+    [pods] = whole.address_exclude(services)
+    return DockerNetwork(named(owner), _bridge(owner), whole, pods=pods)
+
+
+def _bridge(owner: str) -> str:
+    return f"pd{owner[:10]}"
+
+
+async def ensure_network(docker: aiodocker.Docker, wanted: DockerNetwork) -> None:
+    """Create the network unless it exists with this range. Raises ``RuntimeFailure``."""
+    with engine("NetworkFailed"):
+        held = await _held(docker, wanted.name)
+        if held is not None and held.range != wanted.range:
+            await (await docker.networks.get(wanted.name)).delete()
+        if held is None or held.range != wanted.range:
+            await _create(docker, wanted)
+
+
+async def _create(docker: aiodocker.Docker, network: DockerNetwork) -> None:
+    version = str((await docker.version())["Version"])
+    await docker.networks.create(specification(network, int(version.partition(".")[0])))
 
 
 async def open_network(
@@ -60,9 +92,8 @@ async def open_network(
                 held = None
             if held is None:
                 chosen = await asyncio.to_thread(_free, owner) if wanted is None else wanted
-                held = DockerNetwork(name, f"pd{owner[:10]}", chosen, ipv6)
-                version = str((await docker.version())["Version"])
-                await docker.networks.create(specification(held, int(version.partition(".")[0])))
+                held = DockerNetwork(name, _bridge(owner), chosen, ipv6)
+                await _create(docker, held)
     finally:
         await disconnect(docker)
     problem = await asyncio.to_thread(allow_clients, held.bridge, str(held.range))
@@ -95,13 +126,16 @@ def specification(network: DockerNetwork, version: int) -> dict[str, Any]:
     """Pure: the request that creates a network. ``version`` is the engine's major one."""
     options = {f"{OPTION}.name": network.bridge}
     ranges: list[Network] = [each for each in (network.range, network.ipv6) if each]
-    if version >= ROUTABLE_SINCE:
+    places = [{"Subnet": str(each), "Gateway": str(each[1])} for each in ranges]
+    if network.pods is not None:
+        places[0] |= {"IPRange": str(network.pods), "Gateway": str(network.gateway)}
+    elif version >= ROUTABLE_SINCE:
         options |= {f"{OPTION}.gateway_mode_ipv{each.version}": "nat-unprotected" for each in ranges}
     return {
         "Name": network.name,
         "Driver": "bridge",
         "CheckDuplicate": True,
-        "IPAM": {"Config": [{"Subnet": str(each), "Gateway": str(each[1])} for each in ranges]},
+        "IPAM": {"Config": places},
         "Options": options,
         **({"EnableIPv6": True} if network.ipv6 else {}),
     }

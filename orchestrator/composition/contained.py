@@ -1,0 +1,64 @@
+"""The network of a daemon on Docker that may not change the machine's: Services have their addresses in a container."""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+from functools import cached_property
+
+from orchestrator.composition.owners import NETWORK, owner
+from orchestrator.daemon.config import ClusterConfig
+from orchestrator.daemon.errors import ConfigError
+from orchestrator.daemon.service_range import is_local_address
+from orchestrator.kubelet.runtime.docker.engine import Engine
+from orchestrator.kubelet.runtime.docker.network_container import NetworkContainer
+from orchestrator.kubelet.runtime.docker.pod_network import network_around
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.routing.detour import Detour
+from orchestrator.routing.sockets import ContainerSockets
+
+
+class ContainedAddresses:
+    """The ``ServiceAddresses`` of such a daemon. Its nodes share ``engine``, and their pods are in ``network``."""
+
+    def __init__(self, config: ClusterConfig) -> None:
+        assert config.data_dir is not None
+        self.cidr = config.service_cidr
+        services, path = ipaddress.IPv4Network(self.cidr), config.data_dir / NETWORK / "socket"
+        self.engine = Engine()
+        self.network = network_around(owner(config.data_dir), services)
+        self.sockets = ContainerSockets(path, services)
+        self._detour: Detour | None = None
+        self._container = NetworkContainer(
+            self.engine, owner(config.data_dir), self.network, services=services, path=path
+        )
+
+    async def prepare(self) -> None:
+        """Raises ``ConfigError`` if the engine refuses the network."""
+        try:
+            await self._container.start()
+        except RuntimeFailure as failure:
+            text = f"Docker cannot create the cluster's network {self.network.range}: {failure.message}"
+            raise ConfigError("runtime", text) from None
+        self.reach_pods()
+
+    def reach_pods(self) -> None:
+        """Let this process connect to pods, also if the machine cannot. Call it when the network exists."""
+        if not self.gateway:
+            self._detour = Detour(asyncio.get_running_loop(), self.network.range, self.sockets)
+
+    @cached_property
+    def gateway(self) -> str:
+        """The address of this machine in the network; "" if it has none, as with rootless engines. Known after
+        ``prepare``."""
+        address = str(self.network.gateway)
+        return address if is_local_address(address) else ""
+
+    async def include(self, addresses: object) -> None:
+        raise OSError(f"without root, Services need addresses in {self.cidr}")
+
+    async def release(self) -> None:
+        if self._detour is not None:
+            self._detour.close()
+            self._detour = None
+        await self._container.stop()

@@ -1,0 +1,144 @@
+"""The network container: it has the addresses of Services, for a daemon that may not change the machine's network.
+
+The cluster's Docker network contains the range of Services. So pods and this machine ask for these addresses on the
+bridge, and the container answers. It runs ``routing/socket_server.py`` with the daemon's own Python.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+import os
+import sys
+from importlib.resources import files
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from actors.log import Log
+from orchestrator.kubelet.runtime.docker.engine import Engine, disconnect, engine
+from orchestrator.kubelet.runtime.docker.images import create_from_pause
+from orchestrator.kubelet.runtime.docker.pause import IMAGE
+from orchestrator.kubelet.runtime.docker.pod_network import DockerNetwork, ensure_network
+from orchestrator.kubelet.runtime.docker.specification import OWNER
+from orchestrator.kubelet.runtime.docker.tool import SYSTEM, mount
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+
+if TYPE_CHECKING:
+    import aiodocker
+    from aiodocker.containers import DockerContainer
+
+FIRST_DELAY_SECONDS, LAST_DELAY_SECONDS = 0.5, 16.0
+"""The delay before the container is started again doubles while it keeps ending at once."""
+FOLDER = "/run/podium"
+"""Where the container sees the directory of its Unix socket."""
+
+log = Log(name="orchestrator.network")
+
+
+class NetworkContainer:
+    """Keeps the container running between ``start`` and ``stop``. ``path`` is its Unix socket on this machine."""
+
+    def __init__(
+        self, used: Engine, owner: str, network: DockerNetwork, *, services: ipaddress.IPv4Network, path: Path
+    ) -> None:
+        self._engine = used
+        self._owner = owner
+        self._network = network
+        self._services = services
+        self._path = path
+        self._name = f"{network.name}-network"
+        self._task: asyncio.Task[None] | None = None
+        self._replacing = asyncio.Lock()
+        """Held while a container is created. The engine would finish that after a cancellation, and it would stay."""
+
+    async def start(self) -> None:
+        """Create the network. The container follows in the background. Raises ``RuntimeFailure``."""
+        docker = self._engine.connect()
+        try:
+            await ensure_network(docker, self._network)
+        finally:
+            await disconnect(docker)
+        self._path.unlink(missing_ok=True)
+        self._task = asyncio.create_task(self._keep(), name="network container")
+
+    async def stop(self) -> None:
+        """Remove the container; the network stays."""
+        if self._task is None:
+            return
+        async with self._replacing:
+            self._task.cancel()
+            await asyncio.gather(self._task, return_exceptions=True)
+        self._task = None
+        docker = self._engine.connect()
+        try:
+            await self._remove(docker)
+        except RuntimeFailure as failure:
+            log.warning("the network container remains", name=self._name, reason=failure.message)
+        finally:
+            await disconnect(docker)
+
+    async def _keep(self) -> None:
+        delay, now = FIRST_DELAY_SECONDS, asyncio.get_running_loop().time
+        while True:
+            began, docker = now(), self._engine.connect()
+            try:
+                reason = await self._run(docker)
+            except RuntimeFailure as failure:
+                reason = failure.message
+            finally:
+                await disconnect(docker)
+            log.warning("Services and DNS do not answer until the network container runs again", reason=reason)
+            delay = FIRST_DELAY_SECONDS if now() - began > LAST_DELAY_SECONDS else min(2 * delay, LAST_DELAY_SECONDS)
+            await asyncio.sleep(delay)
+
+    async def _run(self, docker: aiodocker.Docker) -> str:
+        """Run a new container to its end, and say how it ended. Raises ``RuntimeFailure``."""
+        with engine("NetworkFailed"):
+            async with self._replacing:
+                made = await self._replace(docker)
+            code = (await made.wait(timeout=None))["StatusCode"]
+            last = "".join(await made.log(stderr=True, tail=1)).strip()
+        return f"it ended with {code}: {last}" if last else f"it ended with {code}"
+
+    async def _replace(self, docker: aiodocker.Docker) -> DockerContainer:
+        await self._remove(docker)
+        await ensure_network(docker, self._network)
+        spec = specification(self._owner, self._network, self._services, self._path)
+        made = await create_from_pause(docker, spec, self._name)
+        async with self._engine.joining():
+            await made.start()
+        return made
+
+    async def _remove(self, docker: aiodocker.Docker) -> None:
+        await self._engine.remove_sandbox(docker, self._name, ())
+        self._path.unlink(missing_ok=True)
+
+
+def specification(owner: str, network: DockerNetwork, services: ipaddress.IPv4Network, path: Path) -> dict[str, Any]:
+    """The request that creates the container. Its label is that of a node without a name, which no kubelet adopts."""
+    python, prefix = os.path.realpath(sys.executable), os.path.realpath(sys.base_prefix)
+    borrowed = [one for one in SYSTEM if os.path.exists(one)]
+    borrowed += [one for one in (prefix, python) if not any(map(Path(one).is_relative_to, borrowed))]
+    source = files("orchestrator.routing").joinpath("socket_server.py").read_text()
+    # Pods remember the hardware address, so the next container has the same.
+    hardware = {"MacAddress": f"02:70:{services[1].packed.hex(':')}"}
+    host = {
+        "NetworkMode": network.name,
+        "Mounts": [*map(mount, borrowed), {"Type": "bind", "Source": str(path.parent.absolute()), "Target": FOLDER}],
+        "ReadonlyRootfs": True,
+        "UsernsMode": "host",
+        "CapDrop": ["ALL"],
+        "CapAdd": ["NET_ADMIN", "DAC_OVERRIDE"],
+        "SecurityOpt": ["apparmor=unconfined", "label=disable"],
+        "Sysctls": {"net.ipv4.ip_unprivileged_port_start": "0"},
+        "LogConfig": {"Type": "json-file"},
+    }
+    return {
+        "Image": IMAGE,
+        "Entrypoint": [python, "-I", "-S", "-c", source, str(services), f"{FOLDER}/{path.name}"],
+        "Env": [f"LD_LIBRARY_PATH={prefix}/lib"],
+        "Labels": {OWNER: f"{owner}-"},
+        "HostConfig": host,
+        "NetworkingConfig": {"EndpointsConfig": {network.name: hardware}},
+        **hardware,
+    }

@@ -1,0 +1,189 @@
+"""Clusters of an ordinary user: on Docker as a member of its group, and with processes."""
+
+from __future__ import annotations
+
+import ipaddress
+import json
+import os
+import socket
+import ssl
+import subprocess
+import urllib.request
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from dnslib import DNSRecord
+
+from orchestrator.composition.owners import owner
+from tests.e2e.daemon import Daemon
+from tests.e2e.images import require_docker
+from tests.e2e.ordinary import UID, OrdinaryDaemon, User, ordinary_user
+from tests.e2e.space import Space, fetch
+from tests.e2e.workloads import pod, service, shell, web
+
+pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")]
+
+ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
+ASK_API = f"""
+import json, ssl, urllib.request
+token, context = open("{ACCOUNT}/token").read(), ssl.create_default_context(cafile="{ACCOUNT}/ca.crt")
+url = "https://kubernetes.default/apis/authentication.k8s.io/v1/selfsubjectreviews"
+headers = {{"Authorization": "Bearer " + token, "Content-Type": "application/json"}}
+body = b'{{"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}}'
+answer = urllib.request.urlopen(urllib.request.Request(url, body, headers), context=context, timeout=10)
+print(json.load(answer)["status"]["userInfo"]["username"])
+"""
+ECHO = """
+import socket
+server = socket.socket(type=socket.SOCK_DGRAM)
+server.bind(("", 5000))
+while True:
+    server.sendto(*server.recvfrom(100))
+"""
+ASK_ECHO = """
+import socket
+client = socket.socket(type=socket.SOCK_DGRAM)
+client.settimeout(2)
+client.connect(("client", 7))
+client.send(b"hello")
+print(client.recv(100).decode())
+"""
+PYTHON = "/usr/bin/python3"
+BORROWED = [path for path in ("/usr", "/lib", "/lib64") if os.path.exists(path)]
+"""The client runs the Python of this machine, because busybox speaks neither UDP nor verified TLS."""
+
+
+def client() -> dict[str, Any]:
+    mounts = [{"name": path[1:], "mountPath": path, "readOnly": True} for path in BORROWED]
+    container = shell("docker", "", volumeMounts=mounts) | {"command": [PYTHON, "-c", ECHO]}
+    return pod(
+        "client", container, hostname="own", volumes=[{"name": p[1:], "hostPath": {"path": p}} for p in BORROWED]
+    )
+
+
+@pytest.fixture(scope="module")
+def user() -> Iterator[User]:
+    require_docker()
+    with ordinary_user(docker=True) as one:
+        yield one
+
+
+@pytest.fixture(scope="module")
+def shop(user: User, newest_kubectl: Path) -> Iterator[Space]:
+    """A load balancer ``web`` on port 80, and a pod ``client`` that is also a Service with a UDP port."""
+    daemon = OrdinaryDaemon(user, "shop", "docker", newest_kubectl)
+    try:
+        daemon.up()
+        assert Path(f"/proc/{daemon.record().pid}").stat().st_uid == UID
+        space = Space(daemon, "shop")
+        echo = service("client", ports=[{"port": 7, "targetPort": 5000, "protocol": "UDP"}])
+        space.apply(web("docker", "web", 1), service("web", type="LoadBalancer"), client(), echo)
+        space.rolled_out("web")
+        space.ready("client")
+        yield space
+    finally:
+        daemon.remove()
+
+
+def docker(*words: str) -> list[str]:
+    return subprocess.run(["docker", *words], check=True, capture_output=True, text=True).stdout.split()
+
+
+def in_engine(daemon: Daemon) -> list[str]:
+    """The containers and networks of a cluster."""
+    listed = docker("ps", "--all", "--format", '{{.Label "podium.dev/owner"}}')
+    listed += docker("network", "ls", "--format", "{{.Name}}")
+    return [one for one in listed if owner(daemon.data_dir) in one]
+
+
+def on_bridge(daemon: Daemon, address: str) -> str:
+    """The address, if packets for it stay on this machine."""
+    route = subprocess.run(["ip", "route", "get", address], check=True, capture_output=True, text=True).stdout
+    assert f"dev pd{owner(daemon.data_dir)[:10]} " in route
+    return address
+
+
+def cluster_address(space: Space, name: str) -> str:
+    return on_bridge(space.daemon, space.json("get", "service", name)["spec"]["clusterIP"])
+
+
+def python(space: Space, source: str) -> str:
+    return space("exec", "client", "--", PYTHON, "-c", source).strip()
+
+
+def wait_for_services(space: Space) -> None:
+    cluster_address(space, "web")
+    assert "svc.cluster.local" in space.wait("exec", lambda: space.exec("client", "cat /etc/resolv.conf"))
+    space.wait("TCP", lambda: space.exec("client", "timeout 5 wget -qO- http://web/").startswith("web-"))
+    space.wait("UDP", lambda: python(space, ASK_ECHO) == "hello")
+
+
+def test_pods_reach_services_and_the_api_by_name(shop: Space) -> None:
+    wait_for_services(shop)
+    assert python(shop, ASK_API) == "system:serviceaccount:shop:default"
+    node = shop.json("get", "pod", "client")["status"]["hostIP"]
+    assert shop.exec("client", f"timeout 5 wget -qO- http://{node}:{shop.node_port('web')}/").startswith("web-")
+
+
+def test_the_machine_reaches_names_load_balancers_node_ports_and_ingresses(shop: Space) -> None:
+    address = cluster_address(shop, "web")
+    server = on_bridge(shop.daemon, shop.exec("client", "cat /etc/resolv.conf").split("nameserver")[1].split()[0])
+    for tcp in (False, True):
+        answer = DNSRecord.question("web.shop.svc.cluster.local").send(server, tcp=tcp, timeout=10)
+        assert str(DNSRecord.parse(answer).a.rdata) == address
+    assert shop.json("get", "service", "web")["status"]["loadBalancer"]["ingress"][0]["ip"] == address
+    shop("create", "ingress", "web", "--default-backend=web:80")
+    [found] = shop.wait("its address", lambda: shop.json("get", "ingress", "web")["status"]["loadBalancer"]["ingress"])
+    for place in (address, f"127.0.0.1:{shop.node_port('web')}", f"{found['ip']}:{found['ports'][0]['port']}"):
+        assert shop.wait(place, lambda place=place: fetch(f"http://{place}/")).startswith("web-")
+    with pytest.raises(ConnectionRefusedError):
+        socket.create_connection((address, 81), timeout=10)
+
+
+def test_services_return_after_the_network_container_or_the_daemon_was_killed(shop: Space) -> None:
+    docker("kill", f"podium-{owner(shop.daemon.data_dir)}-network")
+    wait_for_services(shop)
+    shop.daemon.kill()
+    shop.daemon.up()
+    wait_for_services(shop)
+    assert shop.restarts("client") == 0
+
+
+def test_a_second_cluster_has_its_own_addresses_and_down_leaves_nothing(
+    shop: Space, user: User, newest_kubectl: Path
+) -> None:
+    other = OrdinaryDaemon(user, "other", "docker", newest_kubectl)
+    try:
+        other.up()
+        address = on_bridge(other, other.json("get", "service", "kubernetes")["spec"]["clusterIP"])
+        own = ssl.create_default_context(cafile=other.data_dir / "pki" / "ca.crt")
+
+        def version() -> Any:
+            with urllib.request.urlopen(f"https://{address}/version", context=own, timeout=5) as answer:
+                return json.load(answer)
+
+        other.wait("its own API server", version)
+        other.down()
+        assert in_engine(other) == []
+    finally:
+        other.remove()
+    wait_for_services(shop)
+
+
+def test_load_balancers_of_processes_replace_reserved_ports(newest_kubectl: Path) -> None:
+    with ordinary_user(docker=False) as user:
+        daemon = OrdinaryDaemon(user, "processes", "process", newest_kubectl)
+        try:
+            daemon.up()
+            space = Space(daemon, "shop")
+            space.apply(web("process", "web", 1), service("web", type="LoadBalancer"))
+            space.rolled_out("web")
+            [found] = space.json("get", "service", "web")["status"]["loadBalancer"]["ingress"]
+            assert ipaddress.ip_address(found["ip"]).is_loopback
+            port = found.get("ports", [{"port": 80}])[0]["port"]  # some machines reserve no ports
+            assert f"{port}" in space("get", "service", "web").split()[-2]
+            assert "web-" in space.wait("the answer", lambda: fetch(f"http://{found['ip']}:{port}/"))
+        finally:
+            daemon.remove()
