@@ -143,8 +143,8 @@ async def ensure_pause(docker: aiodocker.Docker) -> None:
             if refusal.status != 404:
                 raise
             version = await docker.version()
-            name, tag = IMAGE.rsplit(":", 1)
-            params = {"fromSrc": "-", "repo": name, "tag": tag, "changes": 'ENTRYPOINT ["/pause"]'}
+            # Podman ignores the parameter "tag".
+            params = {"fromSrc": "-", "repo": IMAGE, "changes": 'ENTRYPOINT ["/pause"]'}
             headers = {"Content-Type": "application/x-tar"}
             body = archive(version["Arch"])
             query = docker._query("images/create", "POST", params=params, data=body, headers=headers)

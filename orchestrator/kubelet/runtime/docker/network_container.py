@@ -85,6 +85,8 @@ class NetworkContainer:
                 reason = await self._run(docker)
             except RuntimeFailure as failure:
                 reason = failure.message
+            except Exception as failure:  # No supervisor would report it, or start this task again.
+                reason = repr(failure)
             finally:
                 await disconnect(docker)
             log.warning("Services and DNS do not answer until the network container runs again", reason=reason)

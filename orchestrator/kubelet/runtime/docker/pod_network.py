@@ -147,7 +147,8 @@ async def _held(docker: aiodocker.Docker, name: str) -> DockerNetwork | None:
             ranges = [ipaddress.ip_network(place["Subnet"]) for place in one["IPAM"]["Config"]]
             [first] = [each for each in ranges if isinstance(each, ipaddress.IPv4Network)]
             second = next((each for each in ranges if isinstance(each, ipaddress.IPv6Network)), None)
-            return DockerNetwork(name, one["Options"][f"{OPTION}.name"], first, second)
+            bridge = (one["Options"] or {}).get(f"{OPTION}.name", "")  # Podman does not tell.
+            return DockerNetwork(name, bridge, first, second)
     return None
 
 
