@@ -358,7 +358,8 @@ class NodeFactory:
         root = KubeletRoot(folder)
         csi = CsiVolumes(client, config.name, root, sources, self._clock, folder / "csi.json") if plugins else None
         mounts = Mounts(root, sources, csi)
-        volumes = Volumes(folder / "volumes", sources, self._remove, plugin_folder, images, mounts)
+        regroup = getattr(runtime, "regroup", None)
+        volumes = Volumes(folder / "volumes", sources, self._remove, plugin_folder, images, mounts, regroup)
         profiles = (self._config.data_dir or folder) / "seccomp"
         materials = FullMaterials(config, machine(folder, ""), volumes, sources, profiles, self.isolate, plugins)
         prober = NetworkProber(runtime, config.address)

@@ -11,7 +11,7 @@ from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.ownership import is_owned, own
+from orchestrator.kubelet.volumes.ownership import Regroup, is_owned, own
 from orchestrator.kubelet.volumes.readers import Readers
 from orchestrator.kubelet.volumes.sources import Sources
 
@@ -31,8 +31,9 @@ class Place(NamedTuple):
 class ClaimedVolumes:
     """Like Kubernetes with local volumes, only the first of several pods that use a volume sets its group."""
 
-    def __init__(self, sources: Sources) -> None:
+    def __init__(self, sources: Sources, regroup: Regroup | None = None) -> None:
         self._sources = sources
+        self._regroup = regroup
         self._users: dict[Path, set[str]] = {}
         """The UIDs of the pods that use each directory."""
 
@@ -50,6 +51,10 @@ class ClaimedVolumes:
         if group is not None and not users:
             read_only = bool((volume.get("persistentVolumeClaim") or {}).get("readOnly"))
             await asyncio.to_thread(_own, place.path, group, read_only=read_only, on_mismatch=readers.on_mismatch)
+            if self._regroup is not None and not (
+                readers.on_mismatch and await asyncio.to_thread(is_owned, place.path, group, read_only=read_only)
+            ):
+                await self._regroup(place.path, group, read_only)
         elif group is not None and place.path.stat().st_gid != group:
             log.warning("the volume is in use with another fsGroup", pod=pod.title, volume=volume["name"], group=group)
         users.add(pod.uid)

@@ -10,12 +10,16 @@ from __future__ import annotations
 import contextlib
 import os
 import stat
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 READ_ONLY = 0o440
 WRITABLE = 0o660
 FOLDER = stat.S_ISGID | 0o110
 """Added to the mode of directories, so that new files inherit the group."""
+
+Regroup = Callable[[Path, int, bool], Awaitable[None]]
+"""Does for a directory, a group and ``read_only`` what ``own`` was not permitted to do, through a container engine."""
 
 
 def own(root: Path, group: int, *, read_only: bool) -> None:

@@ -20,7 +20,7 @@ from orchestrator.kubelet.volumes.claimed import ClaimedVolumes
 from orchestrator.kubelet.volumes.image import ImageVolumes
 from orchestrator.kubelet.volumes.memory import make_memory, memory_size, release_memory
 from orchestrator.kubelet.volumes.mounts import Mounts
-from orchestrator.kubelet.volumes.ownership import own
+from orchestrator.kubelet.volumes.ownership import Regroup, own
 from orchestrator.kubelet.volumes.payload import volume_payload
 from orchestrator.kubelet.volumes.readers import Readers, readers_of
 from orchestrator.kubelet.volumes.removal import Remove, remove_plainly
@@ -53,6 +53,7 @@ class Volumes:
         plugins: Path | None = None,
         images: ImageVolumes | None = None,
         mounts: Mounts | None = None,
+        regroup: Regroup | None = None,
     ) -> None:
         """``plugins`` is the directory for device plugins, which have a fixed path for it. Without ``mounts`` there are
         no volumes of CSI drivers and NFS servers."""
@@ -62,7 +63,8 @@ class Volumes:
         self._root = root
         self._remove = remove
         self._sources = sources
-        self._claimed = ClaimedVolumes(sources)
+        self._claimed = ClaimedVolumes(sources, regroup)
+        self._regroup = regroup
 
     async def prepare(self, pod: Pod, spec: Object, place: Place, logins: FindLogins | None = None) -> None:
         """Create all volumes of a pod, or update their files. Raises ``RuntimeFailure``."""
@@ -87,13 +89,20 @@ class Volumes:
             return
         elif "persistentVolumeClaim" in volume or "ephemeral" in volume:
             await self._claimed.prepare(pod, volume, readers)
-        elif (volume.get("emptyDir") or {}).get("medium"):
-            await asyncio.to_thread(make_memory, folder, memory_size(volume["emptyDir"], place), readers.group)
         elif "emptyDir" in volume:
-            await asyncio.to_thread(_make_empty, folder, readers.group)
+            await self._prepare_empty(folder, volume["emptyDir"] or {}, place, readers.group)
         else:
             kind = next((key for key in volume if key != "name"), "")
             raise RuntimeFailure("FailedMount", f"volumes of kind {kind!r} are not supported")
+
+    async def _prepare_empty(self, folder: Path, source: Object, place: Place, group: int | None) -> None:
+        new = group is not None and not await asyncio.to_thread(folder.exists)
+        if source.get("medium"):
+            await asyncio.to_thread(make_memory, folder, memory_size(source, place), group)
+        else:
+            await asyncio.to_thread(_make_empty, folder, group)
+        if new and group is not None and self._regroup is not None:
+            await self._regroup(folder, group, False)
 
     async def _prepare_host_path(self, volume: Object) -> None:
         path, mounts = self._host_path(volume), self.mounts
