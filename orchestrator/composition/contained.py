@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import ipaddress
+from contextlib import suppress
 from functools import cached_property
 
 from orchestrator.composition.owners import NETWORK, owner
@@ -16,6 +17,9 @@ from orchestrator.kubelet.runtime.docker.pod_network import network_around
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.routing.detour import Detour
 from orchestrator.routing.sockets import ContainerSockets
+
+START_SECONDS = 15.0
+"""How long the start waits for the container, if only that leads to the pods."""
 
 
 class ContainedAddresses:
@@ -41,6 +45,9 @@ class ContainedAddresses:
             text = f"Docker cannot create the cluster's network {self.network.range}: {failure.message}"
             raise ConfigError("runtime", text) from None
         self.reach_pods()
+        if not self.gateway:  # Probes of running pods would fail without the container.
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self.sockets.wait_running(), START_SECONDS)
 
     def reach_pods(self) -> None:
         """Let this process connect to pods, also if the machine cannot. Call it when the network exists."""

@@ -15,8 +15,6 @@ ANSWER_SECONDS = 5.0
 """Timeout of a request for a socket. The container may be paused."""
 POLL_SECONDS = 0.1
 """Delay between attempts to connect while the container does not run."""
-ABSENT = errno.ENOTCONN
-"""The number of the error while the container does not run."""
 
 
 class ContainerSockets:
@@ -43,7 +41,7 @@ class ContainerSockets:
         return made
 
     async def create(self, kind: socket.SocketKind) -> socket.socket:
-        """A new non-blocking IPv4 socket. Raises ``OSError``."""
+        """A new non-blocking IPv4 socket. Raises ``OSError``, with ``ENOTCONN`` while the container does not run."""
         with self._connect() as server:
             server.send(bytes((kind,)))
             async with asyncio.timeout(ANSWER_SECONDS):
@@ -55,6 +53,12 @@ class ContainerSockets:
         made.set_inheritable(False)
         made.setblocking(False)
         return made
+
+    async def wait_running(self) -> None:
+        while True:
+            with suppress(OSError), self._connect():
+                return
+            await asyncio.sleep(POLL_SECONDS)
 
     async def watch(self, started: Callable[[], object]) -> None:
         """Call ``started`` once for each container, as soon as it runs. Sockets of an earlier one receive nothing."""
@@ -75,7 +79,7 @@ class ContainerSockets:
                 os.close(folder)
         except OSError as error:
             server.close()
-            raise OSError(ABSENT, f"the network container does not answer: {error.strerror}") from error
+            raise OSError(errno.ENOTCONN, f"the network container does not answer: {error.strerror}") from error
         return server
 
 

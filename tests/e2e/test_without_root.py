@@ -50,6 +50,14 @@ client.connect(("client", 7))
 client.send(b"hello")
 print(client.recv(100).decode())
 """
+WRITE = "umask 077; for d in /claim /disk /memory; do mkdir $d/closed && echo root > $d/closed/file || exit; done"
+WRITE_AS_USER = "touch /claim/new /disk/new /memory/new /claim/closed/file"
+CLAIM = {
+    "apiVersion": "v1",
+    "kind": "PersistentVolumeClaim",
+    "metadata": {"name": "data"},
+    "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
+}
 PYTHON = "/usr/bin/python3"
 BORROWED = [path for path in ("/usr", "/lib", "/lib64") if os.path.exists(path)]
 """The client runs the Python of this machine, because busybox speaks neither UDP nor verified TLS."""
@@ -116,7 +124,7 @@ def python(space: Space, source: str) -> str:
 def wait_for_services(space: Space) -> None:
     cluster_address(space, "web")
     assert "svc.cluster.local" in space.wait("exec", lambda: space.exec("client", "cat /etc/resolv.conf"))
-    space.wait("TCP", lambda: space.exec("client", "timeout 5 wget -qO- http://web/").startswith("web-"))
+    space.wait("TCP", lambda: space.exec("client", "busybox timeout 5 wget -qO- http://web/").startswith("web-"))
     space.wait("UDP", lambda: python(space, ASK_ECHO) == "hello")
 
 
@@ -124,7 +132,7 @@ def test_pods_reach_services_and_the_api_by_name(shop: Space) -> None:
     wait_for_services(shop)
     assert python(shop, ASK_API) == "system:serviceaccount:shop:default"
     node = shop.json("get", "pod", "client")["status"]["hostIP"]
-    assert shop.exec("client", f"timeout 5 wget -qO- http://{node}:{shop.node_port('web')}/").startswith("web-")
+    assert shop.exec("client", f"busybox timeout 5 wget -qO- http://{node}:{shop.node_port('web')}/").startswith("web-")
 
 
 def test_the_machine_reaches_names_load_balancers_node_ports_and_ingresses(shop: Space) -> None:
@@ -170,6 +178,83 @@ def test_a_second_cluster_has_its_own_addresses_and_down_leaves_nothing(
     finally:
         other.remove()
     wait_for_services(shop)
+
+
+def test_volumes_get_the_group_and_files_of_root_are_removed(user: User, newest_kubectl: Path) -> None:
+    daemon = OrdinaryDaemon(user, "files", "docker", newest_kubectl)
+    try:
+        daemon.up()
+        space = Space(daemon, "files")
+        space("create", "secret", "generic", "key", "--from-literal=key=secret")
+        space.apply(CLAIM, with_volumes("root", WRITE))
+        space.ready("root")
+        uid = space.json("get", "pod", "root")["metadata"]["uid"]
+        assert all(files_of(daemon, uid))
+        space("delete", "pod", "root")
+        space.wait("the removal of its volumes", lambda: not any(files_of(daemon, uid)))
+
+        space.apply(with_volumes("user", WRITE_AS_USER, securityContext={"runAsUser": 1001, "fsGroup": 2000}))
+        space.ready("user")
+        assert space.exec("user", "cat /secret/key /claim/closed/file") == "secretroot\n"
+        assert space.exec("user", "busybox stat -c %g /claim/new /disk/new /memory/new").split() == ["2000"] * 3
+        space("delete", "pod/user", "pvc/data")
+        space.wait("the removal of the claim", lambda: not any((daemon.data_dir / "claims").iterdir()))
+
+        space.apply(CLAIM, with_volumes("root", WRITE))
+        space.ready("root")
+        uid = space.json("get", "pod", "root")["metadata"]["uid"]
+        daemon.kill()
+        daemon.reset()
+        assert list(daemon.data_dir.iterdir()) == in_engine(daemon) == files_of(daemon, uid)[1] == []
+    finally:
+        daemon.remove()
+
+
+def files_of(daemon: Daemon, uid: str) -> tuple[list[Path], list[Path]]:
+    """The directories of a pod on the disk and in memory."""
+    return list(daemon.data_dir.glob(f"nodes/*/volumes/{uid}")), list(Path("/dev/shm").glob(f"podium-{uid}-*"))
+
+
+def with_volumes(name: str, script: str, **spec: Any) -> dict[str, Any]:
+    """A pod that is ready when ``script`` has ended."""
+    volumes = {
+        "claim": {"persistentVolumeClaim": {"claimName": "data"}},
+        "disk": {"emptyDir": {}},
+        "memory": {"emptyDir": {"medium": "Memory"}},
+        "secret": {"secret": {"secretName": "key", "defaultMode": 0o400}},
+    }
+    mounts = [{"name": one, "mountPath": f"/{one}"} for one in volumes]
+    first = shell("docker", script, volumeMounts=mounts) | {"name": "first"}
+    listed = [{"name": one, **source} for one, source in volumes.items()]
+    main = shell("docker", "exec sleep 600", volumeMounts=mounts)
+    return pod(name, main, initContainers=[first], volumes=listed, **spec)
+
+
+def test_a_probe_that_times_out_leaves_no_process(shop: Space) -> None:
+    probe = {"exec": {"command": ["sh", "-c", "echo $$ >> /tmp/probes; exec sleep 600"]}, "periodSeconds": 600}
+    shop.apply(pod("slow", shell("docker", "exec sleep 600", readinessProbe=probe)))
+    pid = shop.wait("the probe", lambda: shop.exec("slow", "cat /tmp/probes")).split()[0]
+    shop.wait("its end", lambda: pid not in shop.exec("slow", "ls /proc").split())
+
+
+def test_logs_are_rotated_and_can_be_followed_meanwhile(shop: Space) -> None:
+    lines = "busybox yes $(printf %01000d 0) | head -n 25000"
+    script = f"echo begin; until test -e /tmp/go; do sleep 0.1; done; {lines}; sleep 2; echo end; exec sleep 600"
+    shop.apply(pod("loud", shell("docker", script)))
+    shop.ready("loud")
+    command = [str(shop.daemon.binary), "-n", shop.namespace, "logs", "--follow", "--request-timeout=90s", "loud"]
+    with subprocess.Popen(command, env=shop.daemon.environment(), stdout=subprocess.PIPE) as follow:
+        try:
+            assert follow.stdout is not None
+            assert follow.stdout.readline() == b"begin\n"
+            shop.exec("loud", "touch /tmp/go")
+            assert b"end\n" in follow.stdout
+        finally:
+            follow.kill()
+    kept = shop("logs", "loud")
+    assert kept.endswith("0\nend\n")
+    assert 8 * 2**20 < len(kept) < 20 * 2**20
+    assert shop("logs", "--tail=1", "loud") == "end\n"
 
 
 def test_load_balancers_of_processes_replace_reserved_ports(newest_kubectl: Path) -> None:

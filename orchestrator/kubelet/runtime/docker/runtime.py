@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
+import os
 import shutil
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -32,7 +33,7 @@ from orchestrator.kubelet.runtime.docker.resources import limits
 from orchestrator.kubelet.runtime.docker.session import open_attach, open_exec
 from orchestrator.kubelet.runtime.docker.specification import OWNER, POD_NAME, POD_NAMESPACE, POD_UID
 from orchestrator.kubelet.runtime.docker.support import SUPPORT, SUPPORT_WITH_POD_LIMITS
-from orchestrator.kubelet.runtime.docker.tool import is_here, remove_tree
+from orchestrator.kubelet.runtime.docker.tool import is_here, regroup, remove_tree
 from orchestrator.kubelet.runtime.docker.unpacking import unpack
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import result_of
@@ -95,6 +96,7 @@ class DockerRuntime:
         self._privileges = Privileges()
         self._image_users = ImageUsers()
         self._limits_pods = False
+        self._is_podman = False
         self._owner = owner
         self._root = root
         self._client: aiodocker.Docker | None = None
@@ -206,6 +208,7 @@ class DockerRuntime:
     async def _ask_machine(self) -> Machine:
         with engine("EngineFailed"):
             info = await self._docker.system.info()
+        self._is_podman = "BuildahVersion" in info
         here = self._engine.address.socket is not None and info.get("CgroupDriver") == "cgroupfs"
         self._limits_pods = here and await asyncio.to_thread(pod_group.is_available)
         self.support = SUPPORT_WITH_POD_LIMITS if self._limits_pods else SUPPORT
@@ -321,6 +324,14 @@ class DockerRuntime:
         """Delete a directory with the files that containers created in it. Raises ``RuntimeFailure``."""
         await remove_tree(self._docker, folder)
 
+    async def regroup(self, folder: Path, group: int, read_only: bool) -> None:
+        """Complete ``fsGroup`` for a daemon without root, which has only opened its own files to everybody."""
+        if os.geteuid() != 0:
+            try:
+                await regroup(self._docker, folder, group, read_only=read_only)
+            except RuntimeFailure as failure:
+                log.warning("a volume did not get its fsGroup", folder=str(folder), reason=failure.message)
+
     async def _delete(self, container_id: str) -> None:
         self._messages.pop(container_id, None)
         with engine("RemoveFailed", gone_is_fine=True):
@@ -343,6 +354,8 @@ class DockerRuntime:
         grouped = self._limits_pods and config.sharing.size is not None
         joined = specification.Joined(pod.sandbox.id, target, pod_group.group_of(pod_uid) if grouped else "")
         spec = specification.container_spec(self._owner, names, config, joined, str(file), image_user=user)
+        if self._is_podman:  # Docker shares the host name together with the network.
+            spec["HostConfig"]["UTSMode"] = f"container:{pod.sandbox.id}"
         spec["HostConfig"] = await self._privileges.grant(self._docker, spec["HostConfig"])
         name = specification.engine_name(config.name, names, config.attempt)
         with engine("CreateContainerError"):

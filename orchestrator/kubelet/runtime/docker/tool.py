@@ -28,6 +28,8 @@ TOOL_SECONDS = 60.0
 NOTHING: Mapping[str, Any] = {}
 KILL = 'grep -q "$1" "/proc/$2/cgroup" && { kill -s KILL -- "-$2" || kill -s KILL "$2"; }'
 """Kills process $2 and its group if the process is in container $1."""
+REGROUP = 'chgrp -hR "$2" "$1" && chmod -R "ug+$3" "$1" && find "$1" -type d -exec chmod ug+x,g+s {} +'
+"""Gives all below $1 to group $2 with the permissions $3, as ``fsGroup`` requires. It follows no links."""
 
 
 async def run_tool(
@@ -99,6 +101,15 @@ async def remove_tree(docker: aiodocker.Docker, folder: Path) -> None:
     done = await run_tool(docker, ["/bin/rm", "-rf", "--", str(folder)], folder=folder.parent)
     if not await asyncio.to_thread(removed_here, folder):
         raise RuntimeFailure("RemoveFailed", f"{folder} could not be deleted: rm ended with {done.code}")
+
+
+async def regroup(docker: aiodocker.Docker, folder: Path, group: int, *, read_only: bool) -> None:
+    """Give a volume to the ``fsGroup`` of a pod, with the files of all users. Raises ``RuntimeFailure``."""
+    folder = await asyncio.to_thread(folder.resolve)
+    command = ["/bin/sh", "-c", REGROUP, "regroup", str(folder), str(group), "r" if read_only else "rw"]
+    done = await run_tool(docker, command, folder=folder, host={"PidMode": ""})
+    if done.code:
+        raise RuntimeFailure("FailedMount", f"chgrp, chmod or find ended with {done.code}")
 
 
 def removed_here(folder: Path) -> bool:
