@@ -264,7 +264,7 @@ class ApiServer(Actor):
             assert self._outbound is not None
             self._audit = Audit(config.audit, context, self._kinds, authorizer, self._new_uid, self._outbound)
             self._auditors += (self._audit.annotate,)
-        guards = Guards(authorizer, allocator)
+        guards = Guards(authorizer, allocator, mirror)
         stages = Stages(self._kinds, known, plugins, guards, quotas, commits, context.random, converter, self._auditors)
         equal = EqualWrites(mirror, context.random, enabled=config.reuse_equal_writes)
         queue = Queue(context, stages, equal, known, mirror, storage, joins=config.joins_updates)

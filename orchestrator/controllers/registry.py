@@ -122,6 +122,10 @@ CONTROLLERS: list[Registered] = [
         ("base_path", "remove_directory"),
     ),
     Registered("volume-attachment", "volumes.attachment:VolumeAttachments", "attachdetach-controller"),
+    Registered("resource-claim", "devices.claims:ResourceClaims", "resource-claim-controller"),
+    Registered(
+        "device-taint-eviction", "devices.taint_eviction:DeviceTaintEviction", "device-taint-eviction-controller"
+    ),
     Registered("claim-protection", "volumes.protection:ClaimProtection", "pvc-protection-controller"),
     Registered("volume-protection", "volumes.protection:VolumeProtection", "pv-protection-controller"),
     Registered(

@@ -11,6 +11,7 @@ In reading order:
 - ``node_facts``, ``pod_facts``: the fields of nodes and pods that matter here; updates of other fields are ignored
 - ``snapshot``, ``counters``: nodes and placed pods as numpy arrays, updated with each change
 - ``volume_facts``, ``volumes``: claims, volumes and storage classes, with decisions that are not written yet
+- ``devices/``: ResourceClaims and the devices that they get, imported with the first pod that needs it
 - ``framework``, ``plugins/``, ``profiles``: the public plugin interface, the built-in filters and scores, and profiles
 - ``cycle``, ``score_table``, ``fractions``: one scheduling cycle, and a run of identical pods that share its cost
 - ``decision``, ``preemption``: why a pod fits nowhere, and which pods to evict for it

@@ -54,6 +54,7 @@ from orchestrator.scheduler.writes import (
 
 if TYPE_CHECKING:
     from orchestrator.scheduler.configuration import SchedulerConfiguration
+    from orchestrator.scheduler.devices.feed import DeviceFeed
     from orchestrator.scheduler.engine import Engine
     from orchestrator.scheduler.outcome import Outcome, Refusal, VolumeWork
 
@@ -124,6 +125,7 @@ class Scheduler(Actor):
         self._changed: dict[str, dict[str, None]] = {kind.label: {} for kind in FOLLOWED}
         """Keys of changed objects that the engine has not seen yet, by kind. Bounded by the number of objects."""
         self._engine: Engine | None = None
+        self._devices: DeviceFeed | None = None
         self._batches = 0
         self._cycling = False
         self._following = False
@@ -143,7 +145,8 @@ class Scheduler(Actor):
     async def receive(self, message: Any) -> None:
         match message:
             case Enqueue():
-                self._changed[message.kind].update(dict.fromkeys(message.keys))
+                if message.kind in self._changed:  # a restarted actor keeps subscriptions that it has not renewed yet
+                    self._changed[message.kind].update(dict.fromkeys(message.keys))
                 self._wake()
             case Cycle():
                 self._cycling = False
@@ -170,9 +173,13 @@ class Scheduler(Actor):
             self._engine = self._make_engine()
         now = self.context.clock.monotonic()
         self._apply_changes(self._engine, now)
+        if self._engine.snapshot.devices is not None and not self._apply_devices(self._engine, now):
+            return
         if self._batches >= MAX_BATCHES:
             return
         outcome = self._engine.schedule(now)
+        if self._devices is not None:
+            self._devices.write(outcome)
         if outcome:
             self._batches += 1
             self.context.task(self._write(outcome), f"batch-{self._batches}")
@@ -240,6 +247,18 @@ class Scheduler(Actor):
                         engine.volume_limits(key, volume_limits(view.object) if view is not None else None, now)
                     case _:
                         self._take_budget(engine, key, view)
+
+    def _apply_devices(self, engine: Engine, now: float) -> bool:
+        """Follows claims and devices from the first pod on that may need them. False until they are known."""
+        if self._devices is None:
+            from orchestrator.scheduler.devices.feed import DeviceFeed
+
+            self._devices = DeviceFeed(self.context, self._client, self._informers, self._recorder, self._wake)
+            self._changed |= self._devices.changed
+            self.context.task(self._devices.start(), "devices")
+        if self._devices.ready:
+            self._devices.apply(engine, now)
+        return self._devices.ready
 
     def _take_driver(self, engine: Engine, name: str, view: View | None, now: float) -> None:
         from orchestrator.scheduler.volume_facts import reports_capacity

@@ -10,6 +10,7 @@ import random
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import groupby
+from typing import TYPE_CHECKING
 
 from orchestrator.scheduler.configuration import SchedulerConfiguration, default_configuration
 from orchestrator.scheduler.cycle import MAX_RUN, Run
@@ -17,7 +18,7 @@ from orchestrator.scheduler.decision import Diagnosis
 from orchestrator.scheduler.framework import Profile
 from orchestrator.scheduler.hints import Change, Event
 from orchestrator.scheduler.node_facts import NodeFacts
-from orchestrator.scheduler.outcome import Assignment, Outcome, Refusal, VolumeWork
+from orchestrator.scheduler.outcome import Assignment, ClaimWork, Outcome, Refusal, VolumeWork
 from orchestrator.scheduler.plugins.volume_binding import plan_volumes
 from orchestrator.scheduler.pod_facts import PodFacts
 from orchestrator.scheduler.preemption import Budget, Preemption, preempt
@@ -30,6 +31,11 @@ from orchestrator.scheduler.snapshot import Placed, Snapshot
 from orchestrator.scheduler.volume_bindings import VolumeBindings
 from orchestrator.scheduler.volume_facts import CapacityFacts, ClaimFacts, ClassFacts, VolumeFacts
 from orchestrator.scheduler.volumes import VolumePlan
+
+if TYPE_CHECKING:
+    from orchestrator.apimachinery.encoded import Object
+    from orchestrator.client.kinds import Kind
+    from orchestrator.scheduler.devices.bindings import ClaimBindings
 
 MAX_BATCH = 512
 """Pods decided in one call and bound in one batch. The actor handles other messages in between."""
@@ -62,6 +68,7 @@ class Engine:
         self._siblings = Siblings(owner_selector)
         self._profiles: Mapping[str, Profile] = {each.scheduler: each for each in profiles(configuration)}
         self._bindings = VolumeBindings(self.snapshot.volumes)
+        self._claims: ClaimBindings | None = None
         self._known: dict[str, tuple[str, Shape, bool]] = {}
         """Pod key -> (uid, shape, whether it is on a node). A pod without a node is queued, or held back by gates."""
         self._assumed: dict[str, Waiting] = {}
@@ -76,6 +83,8 @@ class Engine:
             return
         if facts is None:
             self.snapshot.remove_node(name)
+            if self.snapshot.devices is not None:
+                self.snapshot.devices.forget_nodes()
             self._wake(Event(Change.NODE_GONE, before=before), now)
         else:
             self.snapshot.set_node(facts)
@@ -127,6 +136,18 @@ class Engine:
             self.snapshot.volumes.capacities[key] = facts
             self._wake(Event(Change.STORAGE_CAPACITY), now)
 
+    def device_object(self, kind: Kind, key: str, obj: Object | None, now: float) -> None:
+        """Takes a ResourceClaim, ResourceSlice, DeviceClass or DeviceTaintRule. They are needed once
+        ``snapshot.devices`` is set."""
+        self._wake(self._claim_bindings().take(kind, key, obj), now)
+
+    def _claim_bindings(self) -> ClaimBindings:
+        if self._claims is None:
+            from orchestrator.scheduler.devices.bindings import ClaimBindings
+
+            self._claims = ClaimBindings(self.snapshot, self._random)
+        return self._claims
+
     def pod(self, key: str, facts: PodFacts | None, now: float) -> None:
         """Takes the current state of the pod; None: it was deleted."""
         known = self._known.get(key)
@@ -147,6 +168,8 @@ class Engine:
         self._queue.remove(key, shape)
         self._assumed.pop(uid, None)
         self._bindings.pop(uid)
+        if self._claims is not None:
+            self._claims.pop(uid)
         self.snapshot.nominated.pop(uid, None)
         if self.snapshot.remove(uid) is not None:
             self._wake(Event(Change.POD_GONE, shape), now)
@@ -154,6 +177,8 @@ class Engine:
     def _placed(self, facts: PodFacts, now: float) -> None:
         assumed = self._assumed.pop(facts.uid, None)
         self._bindings.pop(facts.uid)
+        if self._claims is not None:
+            self._claims.pop(facts.uid)
         before = self.snapshot.placed.get(facts.uid)
         shape = self._shape(facts, assumed, before)
         known = self._known.get(facts.key)
@@ -200,6 +225,8 @@ class Engine:
         if facts.uid in self._assumed or (facts.scheduler or DEFAULT_SCHEDULER) not in self._profiles:
             return
         shape = self._shapes.of(facts)
+        if shape.device_claims is not None or shape.extended:
+            self._claim_bindings()
         known = self._known.get(facts.key)
         if known is not None and known[1] is shape and not facts.terminating:
             return
@@ -217,6 +244,10 @@ class Engine:
         """Decides for the next pods in the queue. Pods that get a node are assumed there."""
         outcome = Outcome()
         self._follow_volumes(outcome, now)
+        if self._claims is not None:
+            for assignment in self._claims.follow(outcome, now, self._bindings.waits):
+                self._bindings.undo(assignment.uid)
+                self.binding_failed(assignment, now)
         pods = self._queue.pop(limit, now)
         for _, alike in groupby(pods, key=lambda pod: id(pod.shape)):
             self._schedule_alike(list(alike), outcome, now)
@@ -225,11 +256,19 @@ class Engine:
     def _schedule_alike(self, pods: list[Waiting], outcome: Outcome, now: float) -> None:
         shape = pods[0].shape
         profile = self._profiles[shape.scheduler]
+        claims = self._claims_for(shape)
+        if claims is not None:
+            pods = [pod for pod in pods if not self._postponed(claims, pod, outcome, now)]
         while pods:
             reserved = self._reserve(shape, pods[0].uid)
             run = Run(self.snapshot, shape, profile, self._random)
             columns = self._nominated(run, pods[0]) or run.place(_run_length(pods))
             self._release(reserved)
+            if claims is not None and (error := claims.error(run.diagnosis)):
+                for pod in pods:
+                    outcome.refusals.append(Refusal(pod.key, pod.uid, error, reason="SchedulerError"))
+                    self._queue.unschedulable(pod, run.diagnosis.plugins, now)
+                return
             if not columns:
                 self._refuse(pods, run.diagnosis, profile, outcome, now)
                 return
@@ -237,6 +276,18 @@ class Engine:
                 plan = plan_volumes(shape, self.snapshot, column) if shape.claims else VolumePlan()
                 self._assume(pod, self.snapshot.names[column], plan, outcome, now)
             pods = pods[len(columns) :]
+
+    def _claims_for(self, shape: Shape) -> ClaimBindings | None:
+        """None unless pods of this shape get devices."""
+        if self._claims is None or self._profiles[shape.scheduler].device_seconds is None:
+            return None
+        return self._claims if self._claims.devices.concerns(shape) else None
+
+    def _postponed(self, claims: ClaimBindings, pod: Waiting, outcome: Outcome, now: float) -> bool:
+        postponed = claims.postpones(pod, outcome)
+        if postponed:
+            self._queue.failed(pod, now)
+        return postponed
 
     def _nominated(self, run: Run, pod: Waiting) -> list[int]:
         """A pod goes to its nominated node if that is feasible, without comparing scores."""
@@ -263,8 +314,13 @@ class Engine:
         self._assumed[pod.uid] = pod
         self._known[pod.key] = (pod.uid, pod.shape, True)
         assignment = Assignment(pod.key, pod.uid, node)
+        waits = False
+        if self._claims is not None and (claims := self._claims_for(pod.shape)) is not None:
+            seconds = self._profiles[pod.shape.scheduler].device_seconds or 0.0
+            waits = claims.begin(pod, assignment, now + seconds, outcome)
         if not plan:
-            outcome.assignments.append(assignment)
+            if not waits:
+                outcome.assignments.append(assignment)
             return
         work = VolumeWork(assignment, plan)
         self._bindings.begin(work, now + self._profiles[pod.shape.scheduler].volume_seconds)
@@ -273,7 +329,7 @@ class Engine:
     def _follow_volumes(self, outcome: Outcome, now: float) -> None:
         """Binds pods whose volumes are bound, and requeues pods whose volumes failed."""
         bound, lost = self._bindings.follow(now)
-        outcome.assignments += bound
+        outcome.assignments += [each for each in bound if self._claims is None or not self._claims.waits(each.uid)]
         for assignment in lost:
             self.volumes_failed(assignment, now)
 
@@ -290,7 +346,9 @@ class Engine:
                 hopeless = found
             if found.nominated is not None:
                 self._nominate(pod, found.nominated)
-            text = f"{message} {found.message}" if found.message else message
+            freed = self._claims.make_room(pod, diagnosis, outcome) if self._claims is not None else ""
+            after = f"{freed}, {found.message}" if freed and found.message else freed or found.message
+            text = f"{message} {after}" if after else message
             outcome.refusals.append(Refusal(pod.key, pod.uid, text, found.victims, found.nominated, displaced))
             self._queue.unschedulable(pod, diagnosis.plugins, now)
 
@@ -326,6 +384,8 @@ class Engine:
         if pod is None:
             return
         self.snapshot.remove(assignment.uid)
+        if self._claims is not None:
+            self._claims.undo(pod)
         self._known[pod.key] = (pod.uid, pod.shape, False)
         self._queue.failed(pod, now)
         self._wake(Event(Change.POD_GONE, pod.shape), now)
@@ -335,11 +395,17 @@ class Engine:
         if self._bindings.undo(assignment.uid):
             self.binding_failed(assignment, now)
 
+    def claims_written(self, work: ClaimWork, error: str, now: float) -> None:
+        """The writes have ended, and ``device_object`` got the claims as written. ``error`` is "" for success."""
+        self._claim_bindings().written(work, error)
+        if error:
+            self._wake(Event(Change.DEVICES), now)
+
     def next_wake(self, now: float) -> float | None:
         if self._queue.ready:
             return 0.0
-        deadline = self._bindings.deadline()
-        times = [self._queue.next_wake(now), None if deadline is None else max(0.0, deadline - now)]
+        deadlines = (self._bindings.deadline(), None if self._claims is None else self._claims.deadline())
+        times = [self._queue.next_wake(now), *(max(0.0, each - now) for each in deadlines if each is not None)]
         return min((each for each in times if each is not None), default=None)
 
     def statistics(self) -> EngineStatistics:

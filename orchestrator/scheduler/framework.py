@@ -202,3 +202,5 @@ class Profile:
     """Whether scheduling gates hold pods back."""
     volume_seconds: float = 600.0
     """The time limit for binding a pod's volumes."""
+    device_seconds: float | None = None
+    """The time limit for the binding conditions of a pod's devices. None: the profile allocates no devices."""

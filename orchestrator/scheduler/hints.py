@@ -29,6 +29,9 @@ class Change(Enum):
     STORAGE_CLASS = "a storage class came or changed"
     STORAGE_CAPACITY = "more storage can be provisioned"
     VOLUME_LIMITS = "more volumes can be attached to a node"
+    DEVICE_CLAIM = "a ResourceClaim came or changed"
+    DEVICE_CLASS = "a device class came or changed"
+    DEVICES = "devices were freed, published or changed"
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +52,7 @@ _WAITS_FOR: dict[str, frozenset[Change]] = {
     "TaintToleration": frozenset({Change.NODE}),
     "NodeAffinity": frozenset({Change.NODE}),
     "NodePorts": frozenset({Change.NODE, Change.POD_GONE}),
-    "NodeResourcesFit": frozenset({Change.NODE, Change.POD_GONE}),
+    "NodeResourcesFit": frozenset({Change.NODE, Change.POD_GONE, Change.DEVICE_CLASS}),
     "VolumeRestrictions": frozenset({Change.NODE, Change.POD_GONE, Change.CLAIM}),
     "NodeVolumeLimits": frozenset({Change.NODE, Change.POD_GONE, Change.CLAIM, Change.VOLUME_LIMITS}),
     "VolumeBinding": frozenset(
@@ -58,6 +61,7 @@ _WAITS_FOR: dict[str, frozenset[Change]] = {
     "VolumeZone": frozenset({Change.NODE, Change.CLAIM, Change.VOLUME, Change.STORAGE_CLASS}),
     "PodTopologySpread": frozenset({Change.NODE, Change.NODE_GONE, Change.POD_PLACED, Change.POD_GONE}),
     "InterPodAffinity": frozenset({Change.NODE, Change.POD_PLACED, Change.POD_GONE, Change.NAMESPACE_LABELS}),
+    "DynamicResources": frozenset({Change.NODE, Change.DEVICE_CLAIM, Change.DEVICE_CLASS, Change.DEVICES}),
 }
 
 
@@ -110,7 +114,7 @@ def _fit(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
     """A removed pod frees room. A node helps if the pod fits it and it is new or has more of a requested resource."""
     node, before = event.node, event.before
     if node is None:
-        return event.change is Change.POD_GONE
+        return event.change is Change.POD_GONE or (event.change is Change.DEVICE_CLASS and shape.extended)
     wanted = {PODS: 1, **shape.requests}
     if any(node.allocatable.get(name, 0) < amount for name, amount in wanted.items()):
         return False
@@ -178,6 +182,17 @@ def _disks(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
     return event.change in (Change.NODE, Change.CLAIM) and _claim(event, shape, namespaces)
 
 
+def _devices(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
+    """Of the claims that free no devices, only the pod's own count."""
+    if event.change is Change.DEVICE_CLAIM:
+        names = shape.device_claims.names if shape.device_claims is not None else ()
+        return any(event.claim == f"{shape.namespace}/{name}" for name in names)
+    node, before = event.node, event.before
+    if node is not None:
+        return before is None or node.labels != before.labels or node.allocatable != before.allocatable
+    return event.change in (Change.DEVICE_CLASS, Change.DEVICES)
+
+
 _HINTS: dict[str, Callable[[Event, Shape, NamespaceLabels], bool]] = {
     "NodeName": _node_name,
     "NodeUnschedulable": _node_unschedulable,
@@ -191,4 +206,5 @@ _HINTS: dict[str, Callable[[Event, Shape, NamespaceLabels], bool]] = {
     "VolumeZone": _claim,
     "PodTopologySpread": _spreading,
     "InterPodAffinity": _affinity,
+    "DynamicResources": _devices,
 }

@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from orchestrator.scheduler.snapshot import Placed
 from orchestrator.scheduler.volumes import VolumePlan
+
+if TYPE_CHECKING:
+    from orchestrator.scheduler.devices.state import ClaimPlan
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,6 +29,36 @@ class VolumeWork:
     plan: VolumePlan
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class ClaimWork:
+    """ResourceClaims to allocate and reserve for a pod. The pod is bound afterwards."""
+
+    assignment: Assignment
+    plan: ClaimPlan
+    extended_name: str
+    """The name of the claim for its extended resources, if the plan has one."""
+
+    def claims(self) -> list[str]:
+        """The keys of the claims; that for extended resources is last."""
+        namespace = self.assignment.key.partition("/")[0]
+        return [use.key for use in self.plan.uses] + (
+            [f"{namespace}/{self.extended_name}"] if self.plan.extended else []
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Release:
+    """Withdraw an unbound pod from a ResourceClaim. A claim of the scheduler without other pods is deallocated."""
+
+    key: str
+    uid: str
+    pod: str
+    pod_uid: str
+    deallocate: bool = False
+    """Even if something else has allocated it."""
+    delete: bool = False
+
+
 @dataclass(frozen=True, slots=True)
 class Refusal:
     """No node can take the pod. ``nominated``: the node where preemption makes room; None: leave the status as it
@@ -37,6 +71,7 @@ class Refusal:
     nominated: str | None = None
     displaced: tuple[Placed, ...] = ()
     """Pending pods that lose their nominated node."""
+    reason: str = "Unschedulable"
 
 
 @dataclass(slots=True)
@@ -44,6 +79,11 @@ class Outcome:
     assignments: list[Assignment] = field(default_factory=list)
     refusals: list[Refusal] = field(default_factory=list)
     volumes: list[VolumeWork] = field(default_factory=list)
+    claims: list[ClaimWork] = field(default_factory=list)
+    releases: list[Release] = field(default_factory=list)
+    failures: list[tuple[Assignment, str]] = field(default_factory=list)
+    """Pods that lost their node because of their claims, with the message."""
 
     def __bool__(self) -> bool:
+        """Whether there is something for a batch. ResourceClaims are written apart from it."""
         return bool(self.assignments or self.refusals or self.volumes)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Any, TypeAlias
@@ -186,8 +187,35 @@ class VolumeBindingArgs(Args, frozen=True):
             yield "bindTimeoutSeconds", f"should not be a negative value: {self.bind_timeout_seconds}"
 
 
+class DynamicResourcesArgs(Args, frozen=True):
+    filter_timeout: str = "10s"
+    """Without effect: the search is limited by its steps."""
+    binding_timeout: str = "10m"
+
+    @property
+    def binding_seconds(self) -> float:
+        return _seconds(self.binding_timeout) or 0.0
+
+    def problems(self) -> Iterator[Problem]:
+        for name, text, least in (
+            ("filterTimeout", self.filter_timeout, 0),
+            ("bindingTimeout", self.binding_timeout, 1),
+        ):
+            seconds = _seconds(text)
+            if seconds is None or seconds < least:
+                yield name, f"expected a duration of at least {least}s, such as 1m30s, found {text!r}"
+
+
+def _seconds(duration: str) -> float | None:
+    parts = re.findall(r"(\d+(?:\.\d+)?)(h|ms|m|s)", duration)
+    if not parts or "".join(map("".join, parts)) != duration:
+        return 0.0 if duration == "0" else None
+    return sum(float(number) * {"h": 3600, "m": 60, "s": 1, "ms": 0.001}[unit] for number, unit in parts)
+
+
 ARGS: dict[str, type[Args]] = {
     "DefaultPreemption": DefaultPreemptionArgs,
+    "DynamicResources": DynamicResourcesArgs,
     "InterPodAffinity": InterPodAffinityArgs,
     "NodeAffinity": NodeAffinityArgs,
     "NodeResourcesBalancedAllocation": NodeResourcesBalancedAllocationArgs,

@@ -31,6 +31,7 @@ DEFAULT: tuple[tuple[str, int, frozenset[str]], ...] = (
     ("VolumeZone", 0, frozenset({FILTER})),
     ("PodTopologySpread", 2, frozenset({FILTER, SCORE})),
     ("InterPodAffinity", 2, frozenset({FILTER, SCORE})),
+    ("DynamicResources", 2, frozenset({FILTER, SCORE, POST_FILTER})),
     ("DefaultPreemption", 0, frozenset({POST_FILTER})),
     ("NodeResourcesBalancedAllocation", 1, frozenset({SCORE})),
     ("ImageLocality", 1, frozenset({SCORE})),
@@ -40,7 +41,7 @@ DEFAULT: tuple[tuple[str, int, frozenset[str]], ...] = (
 KNOWN = {name: points for name, _, points in DEFAULT}
 NEEDED = {QUEUE_SORT: "PrioritySort", BIND: "DefaultBinder"}
 """Extension points with only one implementation, which a profile cannot disable."""
-NOT_IMPLEMENTED = ("DynamicResources", "GangScheduling", "NodeDeclaredFeatures")
+NOT_IMPLEMENTED = ("GangScheduling", "NodeDeclaredFeatures")
 
 
 class Plugin(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):

@@ -19,10 +19,18 @@ MAX_RESTS = 2048
 them."""
 
 
+class ClaimStatus(msgspec.Struct, frozen=True, gc=False):
+    """The ResourceClaim that was made for an entry of ``spec.resourceClaims``; None if it needs none."""
+
+    name: str = ""
+    resourceClaimName: str | None = None
+
+
 class _Status(msgspec.Struct, frozen=True):
     phase: str = ""
     nominatedNodeName: str = ""
     startTime: str = ""
+    resourceClaimStatuses: tuple[ClaimStatus, ...] | None = None
 
 
 class _Spec(msgspec.Struct, frozen=True):
@@ -58,6 +66,7 @@ class PodFacts(msgspec.Struct, frozen=True, gc=False):
     started: float
     rest: bytes
     parts: Parts
+    claims: tuple[ClaimStatus, ...] | None = None
 
     @property
     def spec(self) -> Object:
@@ -85,6 +94,7 @@ def pod_facts(view: View) -> PodFacts:
         started=_seconds(status.startTime),
         rest=view.encoded.rest,
         parts=view.parts,
+        claims=status.resourceClaimStatuses,
     )
 
 
@@ -105,4 +115,7 @@ def same_to_scheduler(old: View, new: View) -> bool:
         return False
     if old.encoded.status == new.encoded.status:
         return True
-    return (_read_status(old).phase in FINISHED) == (_read_status(new).phase in FINISHED)
+    before, after = _read_status(old), _read_status(new)
+    if before.resourceClaimStatuses != after.resourceClaimStatuses:
+        return False
+    return (before.phase in FINISHED) == (after.phase in FINISHED)

@@ -16,6 +16,7 @@ from orchestrator.scheduler.plugin_args import (
     LIST,
     Args,
     DefaultPreemptionArgs,
+    DynamicResourcesArgs,
     InterPodAffinityArgs,
     NodeAffinityArgs,
     NodeResourcesBalancedAllocationArgs,
@@ -25,6 +26,7 @@ from orchestrator.scheduler.plugin_args import (
 )
 from orchestrator.scheduler.plugin_points import FILTER, POST_FILTER, PRE_ENQUEUE, SCORE
 from orchestrator.scheduler.plugins.balanced_allocation import BalancedAllocation
+from orchestrator.scheduler.plugins.dynamic_resources import DynamicResources, PreferredDevices
 from orchestrator.scheduler.plugins.fit import Fit, FitScore, FitScoring, Strategy
 from orchestrator.scheduler.plugins.image_locality import ImageLocality
 from orchestrator.scheduler.plugins.inter_pod_affinity import InterPodAffinity, InterPodAffinityScore
@@ -67,6 +69,10 @@ class _Maker:
         # Terms with node names exclude most nodes, so they are checked first, wherever NodeAffinity is in the order.
         named = [plugin for plugin in filters if isinstance(plugin, NodeNames)]
         filters = named + [plugin for plugin in filters if not isinstance(plugin, NodeNames)]
+        allocates = DynamicResources.name in chosen.names(FILTER)
+        for plugin in filters:
+            if allocates and isinstance(plugin, Fit):
+                plugin.leave_to_devices()
         scores = [self._score(name, weight) for name, weight in chosen.points[SCORE]]
         preemption = of(args, "DefaultPreemption", DefaultPreemptionArgs)
         limits = Candidates(preemption.min_candidate_nodes_percentage, preemption.min_candidate_nodes_absolute)
@@ -78,6 +84,7 @@ class _Maker:
             preemption=limits if "DefaultPreemption" in chosen.names(POST_FILTER) else None,
             gates="SchedulingGates" in chosen.names(PRE_ENQUEUE),
             volume_seconds=float(of(args, "VolumeBinding", VolumeBindingArgs).bind_timeout_seconds),
+            device_seconds=of(args, "DynamicResources", DynamicResourcesArgs).binding_seconds if allocates else None,
         )
 
     def _filters(self, name: str) -> Sequence[Filter]:
@@ -178,6 +185,7 @@ FILTERS: dict[str, Callable[[ArgsByName], list[Filter]]] = {
     "VolumeZone": _without_args(VolumeZone),
     "PodTopologySpread": _without_args(TopologySpread),
     "InterPodAffinity": _without_args(InterPodAffinity),
+    "DynamicResources": _without_args(DynamicResources),
 }
 SCORES: dict[str, Callable[[ArgsByName], Score]] = {
     "TaintToleration": lambda _: TaintScore(),
@@ -185,6 +193,7 @@ SCORES: dict[str, Callable[[ArgsByName], Score]] = {
     "NodeResourcesFit": _fit_score,
     "PodTopologySpread": lambda _: SpreadScore(),
     "InterPodAffinity": _inter_pod_affinity,
+    "DynamicResources": lambda _: PreferredDevices(),
     "NodeResourcesBalancedAllocation": _balanced,
     "ImageLocality": lambda _: ImageLocality(),
 }

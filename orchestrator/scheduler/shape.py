@@ -55,6 +55,18 @@ class Mount:
     pod: str = ""
 
 
+@dataclass(frozen=True, slots=True)
+class DeviceClaims:
+    """The ResourceClaims of one pod, by name. Those that were ``generated`` from templates must belong to it."""
+
+    pod: str
+    uid: str
+    names: tuple[str, ...]
+    generated: frozenset[str]
+    complete: bool
+    """False while a claim has yet to be made from its template."""
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class Shape:
     """Compared by identity: ``Shapes`` gives equal pods the same object."""
@@ -83,6 +95,10 @@ class Shape:
     gates: tuple[str, ...]
     claims: tuple[Mount, ...] = field(default=())
     disks: tuple[Disk, ...] = field(default=())
+    device_claims: DeviceClaims | None = None
+    """A pending pod with ResourceClaims has a shape of its own."""
+    extended: bool = False
+    """Whether it requests an extended resource, which a DeviceClass may provide."""
 
 
 def placement_spec(spec: Object, pod: str = "") -> Object:
@@ -128,12 +144,13 @@ def shape_of(
     defaulted = not own and default_selector is not None
     if defaulted and default_selector is not None:
         own = spreading.spreads(default_selector, namespace, labels)
+    requests = pod_requests(kept)
     return Shape(
         key=shape_key(spec, namespace, labels, default_selector, pod),
         namespace=namespace,
         labels=labels,
         spec=kept,
-        requests=pod_requests(kept),
+        requests=requests,
         scored=scored_requests(kept),
         node_name=kept.get("nodeName", ""),
         node_selector=kept.get("nodeSelector", {}),
@@ -151,6 +168,7 @@ def shape_of(
         gates=tuple(gate["name"] for gate in kept.get("schedulingGates", ())),
         claims=_claims(kept),
         disks=disks(kept),
+        extended=any("/" in name for name in requests),
     )
 
 

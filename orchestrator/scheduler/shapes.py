@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Mapping
+from dataclasses import replace
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.scheduler.framework import Profile
 from orchestrator.scheduler.pod_facts import PodFacts
-from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, Shape, shape_key, shape_of
+from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, DeviceClaims, Shape, shape_key, shape_of
 from orchestrator.scheduler.siblings import Siblings
 from orchestrator.scheduler.terms import SYSTEM_SPREADING
 
@@ -17,6 +18,8 @@ MAX_SHAPES = 4096
 EPHEMERAL = b"\xa9ephemeral"
 """The field name of an ephemeral volume in an encoded spec. The claims of such a pod are named after it, so pods that
 differ only in name do not share a shape."""
+RESOURCE_CLAIMS = b"\xaeresourceClaims"
+"""The field name in an encoded spec."""
 
 
 class Shapes:
@@ -40,12 +43,12 @@ class Shapes:
         shape = self._parsed.get(alike)
         if shape is not None:
             self._parsed.move_to_end(alike)
-            return shape
-        shape = self._parsed[alike] = self._intern(facts, default)
-        for cache in (self._parsed, self._interned):
-            if len(cache) > MAX_SHAPES:
-                cache.popitem(last=False)
-        return shape
+        else:
+            shape = self._parsed[alike] = self._intern(facts, default)
+            for cache in (self._parsed, self._interned):
+                if len(cache) > MAX_SHAPES:
+                    cache.popitem(last=False)
+        return _with_claims(shape, facts) if RESOURCE_CLAIMS in rest and not facts.node else shape
 
     def _intern(self, facts: PodFacts, default: Object | None) -> Shape:
         spec = facts.spec if not facts.node else {**facts.spec, "nodeName": ""}
@@ -64,3 +67,20 @@ class Shapes:
         if profile is None or not profile.spreading.constraints:
             return None
         return self._siblings.selector(facts.namespace, facts.labels, facts.owner)
+
+
+def _with_claims(shape: Shape, facts: PodFacts) -> Shape:
+    entries = facts.spec.get("resourceClaims")
+    if not entries:
+        return shape
+    made = {status.name: status.resourceClaimName for status in facts.claims or ()}
+    templated = [entry["name"] for entry in entries if not entry.get("resourceClaimName")]
+    names = (entry.get("resourceClaimName") or made.get(entry["name"]) for entry in entries)
+    claims = DeviceClaims(
+        pod=facts.name,
+        uid=facts.uid,
+        names=tuple(dict.fromkeys(name for name in names if name)),
+        generated=frozenset(name for name in map(made.get, templated) if name),
+        complete=all(name in made for name in templated),
+    )
+    return replace(shape, key=f"{shape.key} {facts.uid}", device_claims=claims)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import heapq
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 import numpy as np
 from numpy.typing import NDArray
@@ -19,6 +20,9 @@ from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.taints import Taint
 from orchestrator.scheduler.terms import Labels
 from orchestrator.scheduler.volumes import Volumes
+
+if TYPE_CHECKING:
+    from orchestrator.scheduler.devices.state import Devices
 
 Ints = NDArray[np.int64]
 Mask = NDArray[np.bool_]
@@ -80,6 +84,8 @@ class Snapshot:
         self.images: dict[str, dict[int, int]] = {}
         self.ports: dict[tuple[str, int], dict[int, dict[str, int]]] = {}
         self.volumes = Volumes()
+        self.devices: Devices | None = None
+        """ResourceClaims and devices, from the first pod on that may need them."""
         self.namespaces: dict[str, Labels] = {}
         self.nominated: dict[str, Placed] = {}
         """Pods with a nominated node, for which room is kept there, by uid."""

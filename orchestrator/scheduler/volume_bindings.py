@@ -25,6 +25,9 @@ class VolumeBindings:
         self._volumes.assume(work.plan, work.assignment.node)
         self._bindings[work.assignment.uid] = _Binding(work, deadline)
 
+    def waits(self, uid: str) -> bool:
+        return uid in self._bindings
+
     def pop(self, uid: str) -> None:
         """Forgets a pod that is bound or gone. Claims and volumes that were written stay as they are."""
         self._bindings.pop(uid, None)

@@ -58,7 +58,7 @@ def patch_status(namespace: str, name: str, uid: str, status: Object) -> Request
 
 def refused_status(status: Object, generation: int, refusal: Refusal, now: str) -> Object | None:
     """The patch for the status of an unschedulable pod; None if the status already says so."""
-    condition = condition_of("PodScheduled", "False", "Unschedulable", refusal.message, now, generation)
+    condition = condition_of("PodScheduled", "False", refusal.reason, refusal.message, now, generation)
     change: Object = {}
     for held in status.get("conditions") or ():
         if held["type"] == "PodScheduled":

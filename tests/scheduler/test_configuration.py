@@ -47,6 +47,7 @@ def test_an_empty_document_is_the_default_profile_of_kube_scheduler() -> None:
         "VolumeZone",
         "PodTopologySpread",
         "InterPodAffinity",
+        "DynamicResources",
     ]
     assert weights(profile) == {
         "TaintToleration": 3,
@@ -54,12 +55,25 @@ def test_an_empty_document_is_the_default_profile_of_kube_scheduler() -> None:
         "NodeResourcesFit": 1,
         "PodTopologySpread": 2,
         "InterPodAffinity": 2,
+        "DynamicResources": 2,
         "NodeResourcesBalancedAllocation": 1,
         "ImageLocality": 1,
     }
     assert profile.preemption == Candidates(10, 100)
     assert profile.gates
     assert profile.spreading.system
+
+
+def test_the_time_limit_for_devices_is_a_duration() -> None:
+    def limit(text: str) -> float | None:
+        return made({"pluginConfig": [{"name": "DynamicResources", "args": {"bindingTimeout": text}}]})[
+            0
+        ].device_seconds
+
+    assert limit("1m30s") == 90
+    with pytest.raises(ConfigurationError, match="bindingTimeout"):
+        limit("90")
+    assert made({"plugins": {"multiPoint": {"disabled": [{"name": "DynamicResources"}]}}})[0].device_seconds is None
 
 
 def test_a_point_overrides_the_weight_and_leaves_out_what_it_disables() -> None:

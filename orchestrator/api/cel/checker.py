@@ -49,6 +49,8 @@ class Environment(msgspec.Struct, frozen=True, eq=False):
     """Functions besides those of the libraries."""
     patches: bool = False
     """Whether ``Object{...}`` and ``JSONPatch{...}`` are known."""
+    binds: bool = False
+    """Whether ``cel.bind`` is known."""
 
 
 class Checker:

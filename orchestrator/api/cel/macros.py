@@ -118,6 +118,11 @@ def _bind(at: int, name: str, value: Node, result: Node) -> Node:
     return Fold(at, "bind", Listing(at, []), UNUSED, "", name, value, Literal(at, False), Name(at, name), result)
 
 
+def bind_macro(at: int, target: Node | None, arguments: list[Node]) -> Node:
+    """``cel.bind(name, value, result)``, which only some environments have."""
+    return _bind(at, _name(arguments[0], "cel.bind() variable names must be simple identifiers"), *arguments[1:])
+
+
 def _optional_map(flat: bool) -> Macro:
     function = "optFlatMap" if flat else "optMap"
 

@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from orchestrator.api.cel.errors import CelError
 from orchestrator.api.cel.faults import NOWHERE, Fault, shown
-from orchestrator.api.cel.macros import MACROS, MacroError
+from orchestrator.api.cel.macros import MACROS, MacroError, bind_macro
 from orchestrator.api.cel.names import RESERVED
 from orchestrator.api.cel.tokens import Token, read, tokens
 from orchestrator.api.cel.tree import Call, Entry, Field, Listing, Literal, Mapping, Name, Node, Select, Structure
@@ -35,12 +35,12 @@ _OPERAND_NAMES = (
 )
 
 
-def parse(text: str) -> Node:
-    """Raises CelError."""
+def parse(text: str, *, binds: bool = False) -> Node:
+    """``binds``: ``cel.bind`` is a macro. Raises CelError."""
     if len(text) > MAX_CHARACTERS:
         size = f"size: {len(text)}, limit {MAX_CHARACTERS}"
         raise CelError(shown(text, [Fault(NOWHERE, f"expression code point size exceeds limit: {size}")]))
-    return _Parser(text).whole()
+    return _Parser(text, binds).whole()
 
 
 class _SyntaxFault(Exception):
@@ -48,8 +48,9 @@ class _SyntaxFault(Exception):
 
 
 class _Parser:
-    def __init__(self, text: str) -> None:
+    def __init__(self, text: str, binds: bool) -> None:
         self._text = text
+        self._binds = binds
         self._tokens, wrong = tokens(text)
         self._place = 0
         self._depth = 0
@@ -196,6 +197,8 @@ class _Parser:
     def _call(self, opening: Token, function: str, target: Node | None) -> Node:
         arguments = self._items(")", self._expression)
         macro = MACROS.get((function, len(arguments), target is not None))
+        if self._binds and isinstance(target, Name) and (target.name, function, len(arguments)) == ("cel", "bind", 3):
+            macro = bind_macro
         if macro is None:
             return Call(opening.at, function, target, arguments)
         try:

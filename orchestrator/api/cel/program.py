@@ -75,7 +75,7 @@ class Program:
 def compile_program(text: str, environment: Environment) -> Program:
     """Raises CelError."""
     try:
-        tree = parse(text)
+        tree = parse(text, binds=environment.binds)
         checker = Checker(environment)
         type = checker.run(tree)
         faults = checker.faults or _literal_faults(checker)

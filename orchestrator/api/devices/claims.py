@@ -78,13 +78,18 @@ def spec_errors(spec: Object, path: Path) -> list[FieldError]:
     """The errors in the specification of a claim."""
     devices, path = spec.get("devices") or {}, path.child("devices")
     requests = devices.get("requests") or []
-    names = {_name(each): [_name(one) for one in each.get("firstAvailable") or ()] for each in requests}
+    names = request_names(spec)
     errors = listed(requests, MAX_LIST, path.child("requests"), _request)
     errors.extend(repeated(map(_name, requests), path.child("requests")))
     constraint, configuration = partial(_constraint, names), partial(_claimed_configuration, names)
     errors.extend(listed(devices.get("constraints"), MAX_LIST, path.child("constraints"), constraint))
     errors.extend(listed(devices.get("config"), MAX_LIST, path.child("config"), configuration))
     return errors
+
+
+def request_names(spec: Object) -> Names:
+    requests = (spec.get("devices") or {}).get("requests") or ()
+    return {_name(each): [_name(one) for one in each.get("firstAvailable") or ()] for each in requests}
 
 
 def _name(request: Object) -> str:
@@ -140,10 +145,11 @@ def _constraint(names: Names, constraint: Object, path: Path) -> list[FieldError
 
 def _references(names: Names, holder: Object, path: Path) -> list[FieldError]:
     found, place = holder.get("requests") or [], path.child("requests")
-    return listed(found, MAX_LIST, place, partial(_reference, names)) + repeated(found, place)
+    return listed(found, MAX_LIST, place, partial(reference_errors, names)) + repeated(found, place)
 
 
-def _reference(names: Names, name: str, path: Path) -> list[FieldError]:
+def reference_errors(names: Names, name: str, path: Path) -> list[FieldError]:
+    """The errors in the name of a request or a subrequest of the claim."""
     parts = name.split("/")
     if len(parts) > 2:
         return [invalid(path, name, _REFERENCE)]

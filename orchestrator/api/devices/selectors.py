@@ -1,14 +1,23 @@
-"""Expressions that choose devices: whether they compile."""
+"""Expressions that choose devices: whether they compile, and their results."""
 
 from __future__ import annotations
 
 from functools import lru_cache
+from typing import TYPE_CHECKING
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, required, too_long
+from orchestrator.apimachinery.quantity import Quantity
+
+if TYPE_CHECKING:
+    from orchestrator.api.cel.program import Program
 
 MAX_EXPRESSION = 10 * 1024
 REMEMBERED = 256
+GUARD_ADVICE = (
+    ". consider using CEL optional chaining (.? followed by orValue()) or guarding the check with has() for optional"
+    " fields"
+)
 
 
 def selector_errors(selector: Object, path: Path) -> list[FieldError]:
@@ -22,9 +31,14 @@ def selector_errors(selector: Object, path: Path) -> list[FieldError]:
     return [invalid(place, text, why)] if why else []
 
 
-@lru_cache(REMEMBERED)
 def _refusal(text: str) -> str:
     """Why the expression cannot choose a device; "" if it can."""
+    program = _compiled(text)
+    return program if isinstance(program, str) else ""
+
+
+@lru_cache(REMEMBERED)
+def _compiled(text: str) -> Program | str:
     from orchestrator.api.cel.checker import Environment
     from orchestrator.api.cel.errors import CelError
     from orchestrator.api.cel.program import compile_program
@@ -38,7 +52,50 @@ def _refusal(text: str) -> str:
         "capacity": parse_type("map(string,map(string,quantity))"),
     }
     try:
-        found = compile_program(text, Environment({"device": device}, {device.name: fields})).type
+        program = compile_program(text, Environment({"device": device}, {device.name: fields}, binds=True))
     except CelError as error:
         return f"compilation failed: {error}"
-    return "" if found.kind in ("bool", "dyn") else f"must evaluate to bool or the unknown type, not {found.full_name}"
+    if program.type.kind in ("bool", "dyn"):
+        return program
+    return f"must evaluate to bool or the unknown type, not {program.type.full_name}"
+
+
+def selects(text: str, device: Object) -> bool | str:
+    """The result of the expression for a ``device_variable``, or the message of its error."""
+    from orchestrator.api.cel.values import runtime_type
+
+    program = _compiled(text)
+    if isinstance(program, str):
+        return f"CEL compile error: {program}"
+    value, problem, _ = program.evaluate(device)
+    if problem:
+        return f"CEL runtime error: {problem}{GUARD_ADVICE if 'no such key:' in problem else ''}"
+    if isinstance(value, bool):
+        return value
+    return f"CEL runtime error: CEL result of type {runtime_type(value).name} could not be converted to bool"
+
+
+class _Domains(dict[str, Object]):
+    """Attributes or capacities by domain. An unknown domain has none, and is no error."""
+
+    def __contains__(self, domain: object) -> bool:
+        return True
+
+    def __missing__(self, domain: str) -> Object:
+        return {}
+
+
+def device_variable(driver: str, device: Object) -> Object:
+    """The value of ``device`` in expressions, for a device of a ResourceSlice."""
+    from orchestrator.api.cel.library.versions import version_of
+
+    attributes, capacity = _Domains(), _Domains()
+    for name, attribute in (device.get("attributes") or {}).items():
+        domain, _, short = name.rpartition("/")
+        for type, value in attribute.items():
+            attributes.setdefault(domain or driver, {})[short] = version_of(value) if type == "version" else value
+    for name, held in (device.get("capacity") or {}).items():
+        domain, _, short = name.rpartition("/")
+        capacity.setdefault(domain or driver, {})[short] = Quantity.parse(held.get("value") or 0)
+    shared = bool(device.get("allowMultipleAllocations"))
+    return {"driver": driver, "allowMultipleAllocations": shared, "attributes": attributes, "capacity": capacity}

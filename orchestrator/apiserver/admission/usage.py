@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from orchestrator.api.devices.allocation import quota_usage
 from orchestrator.api.quota_scopes import in_scope
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
@@ -29,6 +30,8 @@ def usage_of(resource: Resource, obj: Object) -> Usage:
     count = f"count/{resource.plural}.{resource.group}" if resource.group else f"count/{resource.plural}"
     usage = {count: Quantity.of(1)}
     if resource.group:
+        if resource.group == "resource.k8s.io" and resource.kind == "ResourceClaim":
+            usage |= {name: Quantity.of(devices) for name, devices in quota_usage(obj["spec"]).items()}
         return usage
     if resource.plural in COUNTED:
         usage[resource.plural] = Quantity.of(1)

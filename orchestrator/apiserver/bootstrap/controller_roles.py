@@ -261,10 +261,17 @@ CONTROLLERS: dict[str, tuple[Row, ...]] = {
         (READ, "", "services"),
         ("create delete get list watch", "networking.k8s.io", "ipaddresses"),
     ),
+    "device-taint-eviction-controller": (
+        ("delete get list watch", "", "pods"),
+        ("patch update", "", "pods/status"),
+        (READ, "resource.k8s.io", "resourceclaims resourceslices deviceclasses devicetaintrules"),
+        ("patch update", "resource.k8s.io", "devicetaintrules/status"),
+        EVENTS,
+    ),
     "resource-claim-controller": (
         (READ, "", "pods"),
         ("update", "", "pods/finalizers"),
-        ("create delete get list watch", "resource.k8s.io", "resourceclaims"),
+        ("create delete get list patch update watch", "resource.k8s.io", "resourceclaims"),
         ("patch update", "resource.k8s.io", "resourceclaims/status"),
         (READ, "resource.k8s.io", "resourceclaimtemplates"),
         ("patch update", "", "pods/status"),

@@ -134,6 +134,7 @@ COMPONENTS: dict[str, tuple[Row, ...]] = {
             "deviceclasses resourceslices resourceclaims resourceclaimtemplates devicetaintrules",
         ),
         ("patch update", "resource.k8s.io", "resourceclaims resourceclaims/status"),
+        ("create delete", "resource.k8s.io", "resourceclaims"),
     ),
     "system:kube-controller-manager": (
         EVENTS,

@@ -7,7 +7,10 @@ from collections.abc import Callable
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apiserver.authorizer import Authorizer
+from orchestrator.apiserver.mirror import Mirror
 from orchestrator.apiserver.special.allocator import Allocator
+from orchestrator.apiserver.special.devices import GROUP as DEVICES
+from orchestrator.apiserver.special.devices import check_devices
 from orchestrator.apiserver.special.ephemeral import check_pod
 from orchestrator.apiserver.special.escalation import check_binding, check_role
 from orchestrator.apiserver.special.pod_certificates import check_pod_certificate
@@ -31,7 +34,8 @@ GRANTS: dict[tuple[str, str], Callable[[Authorizer, Write], None]] = {
 
 
 class Guards:
-    def __init__(self, authorizer: Authorizer, allocator: Allocator) -> None:
+    def __init__(self, authorizer: Authorizer, allocator: Allocator, mirror: Mirror) -> None:
+        self._mirror = mirror
         self._authorizer = authorizer
         self._allocator = allocator
 
@@ -41,6 +45,9 @@ class Guards:
         if resource.group == CERTIFICATES:
             OF_CERTIFICATES[resource.kind](self._authorizer, write)
             return
+        if resource.group == DEVICES:
+            check_devices(self._mirror, write)
+            return
         if write.call.subresource:
             return
         grants = GRANTS.get((resource.group, resource.kind))
@@ -48,8 +55,6 @@ class Guards:
             grants(self._authorizer, write)
         elif write.old is None and not resource.group:
             _check_new(write, resource.kind)
-        elif resource.kind == "DeviceTaintRule":
-            _date_taint(write)
 
     def reserve(self, write: Write) -> Callable[[], None] | None:
         """Reserve the addresses and ports of a Service. The result gives them back; None: there was nothing to take."""
@@ -67,13 +72,3 @@ def _check_new(write: Write, kind: str) -> None:
         check_pod(obj)
     elif kind == "PersistentVolume":
         obj["status"] = (obj.get("status") or {}) | {"lastPhaseTransitionTime": rfc3339(write.call.now)}
-
-
-def _date_taint(write: Write) -> None:
-    """The taint of a rule exists since its effect does, unless its author says otherwise."""
-    assert write.new is not None
-    taint = write.new["spec"].get("taint") or {}
-    old = (write.old["spec"].get("taint") or {}) if write.old is not None else {}
-    changed = taint.get("effect") != old.get("effect") and taint.get("timeAdded") == old.get("timeAdded")
-    if changed or not taint.get("timeAdded"):
-        taint["timeAdded"] = rfc3339(write.call.now)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from orchestrator.api.devices.allocation import PER_CLASS, quota_usage
 from orchestrator.api.quota_scopes import in_scope
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
@@ -38,6 +39,8 @@ def resource_of(name: str) -> str:
         return "services"
     if name == "requests.storage" or ".storageclass.storage.k8s.io/" in name:
         return "persistentvolumeclaims"
+    if name.endswith(PER_CLASS):
+        return "resourceclaims.resource.k8s.io"
     if name in COMPUTE or name.startswith(("requests.", "limits.")):
         return "pods"
     return ""
@@ -61,6 +64,8 @@ def amount(name: str, view: View, spec: Object) -> Quantity:
         return Quantity.of(1)
     if resource == "pods":
         return _ZERO if _gone(view) else _pod_amount(name, view)
+    if name.endswith(PER_CLASS):
+        return Quantity.of(quota_usage(view.spec)[name])
     if name in SERVICE_TYPES:
         return Quantity.of(1) if view.spec.get("type") in SERVICE_TYPES[name] else _ZERO
     if resource == "persistentvolumeclaims" and name != "persistentvolumeclaims":

@@ -26,14 +26,23 @@ class Fit(Filter):
     def __init__(self, ignored: Sequence[str] = (), ignored_groups: Sequence[str] = ()) -> None:
         self._ignored = frozenset(ignored)
         self._ignored_groups = frozenset(ignored_groups)
+        self._with_devices = False
+
+    def leave_to_devices(self) -> None:
+        """For a profile with DynamicResources: a node needs no extended resource that a DeviceClass provides."""
+        self._with_devices = True
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
         blocks = [Block(nodes.used(PODS) + 1 > nodes.allocatable(PODS), TOO_MANY_PODS)]
+        devices = nodes.snapshot.devices if self._with_devices else None
         for name, amount in shape.requests.items():
             if self._is_ignored(name):
                 continue
             allocatable = nodes.allocatable(name)
-            blocks.append(Block(allocatable - nodes.used(name) < amount, f"Insufficient {name}", allocatable >= amount))
+            short = allocatable - nodes.used(name) < amount
+            if devices is not None and name in devices.inventory.extended:
+                short &= allocatable > 0  # on the other nodes, DynamicResources looks for devices
+            blocks.append(Block(short, f"Insufficient {name}", allocatable >= amount))
         return blocks
 
     def _is_ignored(self, name: str) -> bool:

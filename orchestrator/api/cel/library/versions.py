@@ -32,6 +32,11 @@ class Version(msgspec.Struct, frozen=True):
 TYPES[Version] = SEMVER
 
 
+def version_of(text: str) -> Version:
+    """Raises EvaluationError."""
+    return _parse(text)
+
+
 def _normalized(text: str) -> str:
     """``v1.02`` becomes ``1.2.0``."""
     parts = [re.sub(r"^0+(?=\d)", "", part) for part in text.removeprefix("v").split(".", 2)]

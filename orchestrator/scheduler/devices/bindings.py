@@ -1,0 +1,155 @@
+"""The engine's part for claims: pods that have a node and wait for their claims, and claims to release."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from random import Random
+
+from orchestrator.api.devices.allocation import results
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.kinds import DEVICECLASSES, DEVICETAINTRULES, RESOURCECLAIMS, Kind
+from orchestrator.scheduler.decision import Diagnosis
+from orchestrator.scheduler.devices.state import FAILED, NOT_CREATED, UNAVAILABLE, ClaimPlan, Devices
+from orchestrator.scheduler.hints import Change, Event
+from orchestrator.scheduler.outcome import Assignment, ClaimWork, Outcome, Release
+from orchestrator.scheduler.queue import Waiting
+from orchestrator.scheduler.snapshot import Snapshot
+
+DEALLOCATED = "deallocation of ResourceClaim completed"
+
+
+@dataclass(slots=True)
+class _Binding:
+    work: ClaimWork
+    deadline: float
+    """For the binding conditions of its devices."""
+    written: bool = False
+    error: str = ""
+
+
+class ClaimBindings:
+    """Bounded by the number of assumed pods."""
+
+    def __init__(self, snapshot: Snapshot, ids: Random) -> None:
+        self._snapshot = snapshot
+        self._ids = ids
+        self._bindings: dict[str, _Binding] = {}
+        self._releases: list[Release] = []
+        self.devices = snapshot.devices = Devices()
+
+    def take(self, kind: Kind, key: str, obj: Object | None) -> Event:
+        """Takes a changed claim, class, taint rule or slice. Returns the event for unschedulable pods."""
+        inventory, spec = self.devices.inventory, None if obj is None else obj.get("spec") or {}
+        if kind == RESOURCECLAIMS:
+            freed = self.devices.set_claim(key, obj)
+            return Event(Change.DEVICES) if freed else Event(Change.DEVICE_CLAIM, claim=key)
+        if kind == DEVICECLASSES:
+            inventory.set_class(key, obj)
+            return Event(Change.DEVICE_CLASS)
+        (inventory.set_rule if kind == DEVICETAINTRULES else inventory.set_slice)(key, spec)
+        return Event(Change.DEVICES)
+
+    # decisions
+
+    def postpones(self, pod: Waiting, outcome: Outcome) -> bool:
+        """Whether the pod waits for its backoff without a report: the controller is about to create its claims, or an
+        earlier attempt has left a claim for extended resources, which is deleted first."""
+        left = sorted(self.devices.extended_of.get(pod.uid, ()))
+        stale = [claim for claim in map(self.devices.claims.__getitem__, left) if not claim.deleting]
+        outcome.releases += [Release(claim.key, claim.uid, pod.key, pod.uid, delete=True) for claim in stale]
+        return bool(stale) or (not pod.attempts and self.devices.refusal(pod.shape).endswith(NOT_CREATED))
+
+    def error(self, diagnosis: Diagnosis) -> str:
+        """The error that the filter met on a node that had passed the others; "" if none."""
+        return next((reason for reason in diagnosis.reasons if reason.startswith(FAILED)), "")
+
+    def make_room(self, pod: Waiting, diagnosis: Diagnosis, outcome: Outcome) -> str:
+        """Deallocates a claim that ties an unschedulable pod to the wrong nodes. Returns what to report."""
+        if UNAVAILABLE not in diagnosis.reasons:
+            return ""
+        claim = self.devices.in_the_way(pod.shape, pod.uid, [facts for facts in self._snapshot.facts if facts])
+        if claim is None:
+            return ""
+        outcome.releases.append(Release(claim.key, claim.uid, pod.key, pod.uid, deallocate=True))
+        return DEALLOCATED
+
+    def begin(self, pod: Waiting, assignment: Assignment, deadline: float, outcome: Outcome) -> bool:
+        """Allocates the claims of a pod on its node. False: it needs none there."""
+        node = self._snapshot.facts[self._snapshot.columns[assignment.node]]
+        assert node is not None
+        plan = self.devices.plan(pod.shape, pod.uid, node, self._ids)
+        if not plan.uses and plan.extended is None:
+            return False
+        self.devices.assume(plan)
+        name = pod.key.partition("/")[2][:38].rstrip(".-")
+        suffix = "".join(self._ids.choices("bcdfghjklmnpqrstvwxz2456789", k=5))
+        work = ClaimWork(assignment, plan, f"{name}-extended-resources-{suffix}")
+        self._bindings[pod.uid] = _Binding(work, deadline)
+        outcome.claims.append(work)
+        return True
+
+    def written(self, work: ClaimWork, error: str) -> None:
+        """The writes have ended, and the claims that this object knows show whatever they did."""
+        self.devices.forget(work.plan)
+        binding = self._bindings.get(work.assignment.uid)
+        if binding is not None and binding.work is work:
+            binding.written, binding.error = True, error
+
+    def waits(self, uid: str) -> bool:
+        return uid in self._bindings
+
+    def pop(self, uid: str) -> None:
+        """Forgets a pod that is bound or gone. The controller releases the claims of a pod that is gone."""
+        self._bindings.pop(uid, None)
+
+    def undo(self, pod: Waiting) -> None:
+        """Releases the claims of a pod that could not be bound."""
+        self.pop(pod.uid)
+        for name in pod.shape.device_claims.names if pod.shape.device_claims is not None else ():
+            claim = self.devices.claims.get(f"{pod.shape.namespace}/{name}")
+            if claim is not None:
+                self._releases.append(Release(claim.key, claim.uid, pod.key, pod.uid))
+
+    def deadline(self) -> float | None:
+        if self._releases:
+            return 0.0
+        waiting = (each for each in self._bindings.values() if each.written and self._state(each) is False)
+        return min((binding.deadline for binding in waiting), default=None)
+
+    def follow(self, outcome: Outcome, now: float, held: Callable[[str], bool]) -> list[Assignment]:
+        """Binds the pods whose claims are ready, unless their uid is ``held``. Returns those whose claims failed."""
+        outcome.releases += self._releases
+        self._releases = []
+        lost: list[Assignment] = []
+        for uid, binding in list(self._bindings.items()):
+            assignment = binding.work.assignment
+            state = binding.written and self._state(binding)
+            if state is False and binding.written and binding.deadline <= now:
+                state = "device binding timeout"
+            if isinstance(state, str):
+                lost.append(assignment)
+                outcome.failures.append((assignment, f'running PreBind plugin "DynamicResources": {state}'))
+            elif state and not held(uid):
+                del self._bindings[uid]
+                outcome.assignments.append(assignment)
+        return lost
+
+    def _state(self, binding: _Binding) -> bool | str:
+        """Whether the written claims are ready for the pod, or why they never will be."""
+        if binding.error:
+            return binding.error
+        work, ready = binding.work, True
+        for key in work.claims():
+            claim = self.devices.claims.get(key)
+            if claim is None or work.assignment.uid not in claim.consumers:
+                return f"claim {key} got deallocated elsewhere in the meantime"
+            state = claim.binding()
+            if isinstance(state, str):
+                return state
+            ready = ready and state
+        return ready
+
+
+def has_binding_conditions(plan: ClaimPlan) -> bool:
+    return any(each.get("bindingConditions") for allocation in plan.new_allocations() for each in results(allocation))

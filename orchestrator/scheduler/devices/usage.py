@@ -1,0 +1,71 @@
+"""Which devices are allocated, and how much of each shared device."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from orchestrator.api.devices.allocation import DeviceId, device_id, results
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.quantity import Quantity
+from orchestrator.scheduler.devices.inventory import PoolId
+
+
+class Usage:
+    """An allocation may be added twice, as assumed and as stored. It counts once, until both are removed."""
+
+    def __init__(self) -> None:
+        self.exclusive: Counter[DeviceId] = Counter()
+        self.versions: dict[PoolId, int] = {}
+        """Of each pool with allocations: a number that changes with them."""
+        self._shares: dict[DeviceId, dict[str, list[Object]]] = {}
+        """The results that name a shared device, by share ID."""
+        self._in_pool: Counter[PoolId] = Counter()
+        self._version = 0
+
+    def add(self, allocation: Object | None) -> None:
+        for result in _counted(allocation):
+            device = device_id(result)
+            if share := result.get("shareID"):
+                self._shares.setdefault(device, {}).setdefault(share, []).append(result)
+            else:
+                self.exclusive[device] += 1
+            self._changed(device[:2], 1)
+
+    def remove(self, allocation: Object | None) -> None:
+        for result in _counted(allocation):
+            device = device_id(result)
+            if share := result.get("shareID"):
+                shares = self._shares[device]
+                shares[share].remove(result)
+                if not shares[share]:
+                    del shares[share]
+                if not shares:
+                    del self._shares[device]
+            else:
+                self.exclusive[device] -= 1
+                if not self.exclusive[device]:
+                    del self.exclusive[device]
+            self._changed(device[:2], -1)
+
+    def _changed(self, pool: PoolId, by: int) -> None:
+        self._version += 1
+        self.versions[pool] = self._version
+        self._in_pool[pool] += by
+        if not self._in_pool[pool]:
+            del self._in_pool[pool], self.versions[pool]
+
+    def in_use(self, device: DeviceId) -> bool:
+        return device in self.exclusive or device in self._shares
+
+    def consumed(self, device: DeviceId) -> Counter[str]:
+        """The sum of the shares of a device, in nano-units by capacity."""
+        found: Counter[str] = Counter()
+        for copies in self._shares.get(device, {}).values():
+            for name, amount in (copies[0].get("consumedCapacity") or {}).items():
+                found[name] += Quantity.parse(amount).nanos
+        return found
+
+
+def _counted(allocation: Object | None) -> list[Object]:
+    """Admin access takes a device from nobody."""
+    return [result for result in results(allocation) if not result.get("adminAccess")]
