@@ -9,3 +9,14 @@ images:                                # for the process runtime: what an image 
 behaviours:                            # for the simulated runtime: how containers behave
   - image: "slow:*"
     startSeconds: 5
+kubelet:                               # for all nodes
+  maxPods: 110
+  systemReserved: {cpu: 100m, memory: 256Mi}
+  evictionHard: {memory.available: 100Mi, nodefs.available: 1Gi}
+  imageGCHighThresholdPercent: 85
+  shutdownGracePeriod: 30s
+  shutdownGracePeriodCriticalPods: 10s
+  nodes:                               # by the name of a node
+    node-1:
+      labels: {disk: ssd}
+      staticPodPath: static-pods       # relative to this file; it need not exist yet

@@ -12,7 +12,7 @@ from pathlib import Path
 from orchestrator.cli import members
 from orchestrator.cli.hints import podium
 from orchestrator.cli.terminal import CommandError, Lines, duration
-from orchestrator.daemon import datadir
+from orchestrator.daemon import datadir, shutdown_order
 
 GRACE_SECONDS = 60
 """The most time that pods get to end by default. Most ask for 30 s."""
@@ -26,7 +26,14 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--data-dir", type=Path, default=datadir.default(), help="data directory of the cluster (default ~/.podium)"
     )
-    parser.add_argument(
+    how = parser.add_mutually_exclusive_group()
+    how.add_argument(
+        "--shutdown",
+        action="store_true",
+        help="the machine shuts down: its nodes are not ready, and pods fail in the order of their priority, "
+        "so that their controllers replace them",
+    )
+    how.add_argument(
         "--keep-containers",
         action="store_true",
         help="stop only the daemon; the next `podium up` adopts its containers",
@@ -34,10 +41,9 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--grace-period",
         type=seconds,
-        default=GRACE_SECONDS,
         metavar="SECONDS",
         help="kill pods that still run after this time, even if theirs is longer "
-        f"(default {GRACE_SECONDS}, at most {MAX_GRACE_SECONDS})",
+        f"(default {GRACE_SECONDS}, with --shutdown as the nodes' settings say; at most {MAX_GRACE_SECONDS})",
     )
 
 
@@ -65,8 +71,12 @@ def stop(options: argparse.Namespace, data_dir: Path) -> int:
         return 0
     began = time.monotonic()
     if not record.stopping:  # A second signal would kill the pods.
+        if options.shutdown:
+            shutdown_order.give(data_dir, record.pid)
         os.kill(record.pid, signal.SIGTERM if options.keep_containers else signal.SIGINT)
-    wait(record, data_dir, began + options.grace_period, podium("down --grace-period 0", options.data_dir))
+    usual = MAX_GRACE_SECONDS if options.shutdown else GRACE_SECONDS
+    deadline = began + (usual if options.grace_period is None else options.grace_period)
+    wait(record, data_dir, deadline, podium("down --grace-period 0", options.data_dir))
     kept = " · its containers keep running" if options.keep_containers else ""
     print(
         f"Podium is down after {duration(time.monotonic() - began)}{kept} · "

@@ -116,8 +116,9 @@ def run(options: argparse.Namespace) -> int:
     try:
         if held is None or options.token:
             began_anew(options, data_dir)
-        elif options.server:
-            record.write(data_dir, moved(held, options.server, data_dir))
+        elif options.server or options.config:
+            held = moved(held, options.server, data_dir) if options.server else held
+            record.write(data_dir, reconfigured(held, options, data_dir) if options.config else held)
     except JoinError as error:
         raise CommandError(f"podium join: {error}") from error
     if not options.detach:
@@ -139,6 +140,12 @@ def moved(held: Membership, urls: Sequence[str], data_dir: Path) -> Membership:
             f"{data_dir} belongs to a node of {held.url}; `{podium('reset', data_dir)}` makes it forget that"
         )
     return msgspec.structs.replace(held, url=urls[0], others=tuple(urls[1:]))
+
+
+def reconfigured(held: Membership, options: argparse.Namespace, data_dir: Path) -> Membership:
+    """The membership with the settings of the file. The node keeps its runtime, which has its containers."""
+    kept = {"runtime": held.settings.get("runtime", "auto")}
+    return msgspec.structs.replace(held, settings=document(configured(options, data_dir)) | kept)
 
 
 def began_anew(options: argparse.Namespace, data_dir: Path) -> None:
@@ -163,9 +170,7 @@ def began_anew(options: argparse.Namespace, data_dir: Path) -> None:
     asyncio.run(join(data_dir, membership, options.token))
 
 
-def described(options: argparse.Namespace, data_dir: Path, url: str, cluster: Any) -> Membership:
-    from orchestrator.joining.record import Membership
-
+def configured(options: argparse.Namespace, data_dir: Path) -> ClusterConfig:
     config = ClusterConfig(data_dir=data_dir)
     try:
         if options.config:
@@ -174,6 +179,15 @@ def described(options: argparse.Namespace, data_dir: Path, url: str, cluster: An
             config = replace(config, runtime=options.runtime)
     except ConfigError as error:
         raise CommandError(f"podium join: {error}", code=2) from error
+    return config
+
+
+def described(options: argparse.Namespace, data_dir: Path, url: str, cluster: Any) -> Membership:
+    from orchestrator.composition.node_settings import node_settings
+    from orchestrator.joining.record import Membership
+    from orchestrator.kubelet.node import merged_taints
+
+    config = configured(options, data_dir)
     name = options.node_name or socket.gethostname().lower()
     if NAME.fullmatch(name) is None:
         raise CommandError(f"podium join: the host name {name!r} cannot name a node: choose one with --node-name", 2)
@@ -186,7 +200,7 @@ def described(options: argparse.Namespace, data_dir: Path, url: str, cluster: An
         address=options.node_ip or own,
         server_address=there,
         labels=options.labels,
-        taints=options.taints,
+        taints=merged_taints(node_settings(config, name).taints, options.taints),
         settings=document(config),
     )
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import sys
 import time
 from dataclasses import replace
 from pathlib import Path
@@ -84,6 +85,10 @@ def run(options: argparse.Namespace) -> int:
             f"`{podium('join', config.data_dir)}` starts it, "
             f"`{podium('reset', config.data_dir)}` makes it forget that"
         )
+    if config.kubelet.get("nodes") and (strangers := other_nodes(config)):
+        print(
+            f"podium up: kubelet.nodes names {', '.join(strangers)}, which this machine does not run", file=sys.stderr
+        )
     running = datadir.read_record(config.data_dir)
     if running is not None and running.stopping:
         wait = podium("down", config.data_dir)
@@ -126,6 +131,13 @@ def up_together(options: argparse.Namespace, config: ClusterConfig) -> int:
     stop = stop_words(options, config.data_dir)
     print(f"next: {select(config.data_dir / 'kubeconfig')} && kubectl get pods · {stop}")
     return 0
+
+
+def other_nodes(config: ClusterConfig) -> list[str]:
+    """Nodes that have settings and are not of this daemon. No error, because joined machines may share the file."""
+    from orchestrator.composition.membership import node_names
+
+    return sorted(config.kubelet["nodes"].keys() - set(node_names(config)))
 
 
 def not_applied(config: ClusterConfig, running: datadir.DaemonRecord) -> list[str]:

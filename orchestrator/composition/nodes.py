@@ -20,8 +20,10 @@ from orchestrator.apimachinery.addresses import networks_of
 from orchestrator.client.client import Client
 from orchestrator.client.recorder import Recorder
 from orchestrator.composition.membership import node_names
+from orchestrator.composition.node_settings import manifests_of, node_settings
 from orchestrator.composition.owners import CONTAINERS, CRI, owner
 from orchestrator.composition.second_family import pod_range
+from orchestrator.composition.shutdown import is_shutdown, shut_down
 from orchestrator.composition.stopping import Stopping, remove_pods, stop_pods
 from orchestrator.controllers.stages.claims import Claims
 from orchestrator.daemon.config import ClusterConfig
@@ -45,10 +47,15 @@ from orchestrator.kubelet.yielding import YieldingKubelet
 
 DOCKER_BRIDGE = "docker0"
 """The interface of Docker's default network."""
+PULLED = "pulled_images.json"
+"""Beside the directories of the nodes. No node can have this name."""
 MANY_NODES = 10
 """With more nodes kubelets record warnings only: nobody reads Pulled, Created and Started of thousands of pods."""
 
 if TYPE_CHECKING:
+    from orchestrator.client.node_usage import Disk
+    from orchestrator.kubelet.garbage.collector import ImageCollector, Store
+    from orchestrator.kubelet.garbage.pulled import PulledImages
     from orchestrator.kubelet.pod import Pod
     from orchestrator.kubelet.runtime.docker.engine import Engine
     from orchestrator.kubelet.runtime.docker.pod_network import DockerNetwork
@@ -78,6 +85,7 @@ class NodeFactory:
             cluster_dns=dns,
             cluster_domain=config.cluster_domain,
             heartbeat_slots=heartbeat_slots(config.nodes),
+            settings=node_settings(config),
         )
         """The settings that all nodes share."""
         self._configured = frozenset(node_names(config))
@@ -108,6 +116,7 @@ class NodeFactory:
         """The network of the pods; None for Docker's default network."""
         self._remove: Remove = remove_plainly
         self._clocks: dict[str, SkewedClock] = {}
+        self._pulled: PulledImages | None = None
 
     @property
     def pod_networks(self) -> list[ipaddress.IPv4Network]:
@@ -198,7 +207,10 @@ class NodeFactory:
 
     async def stop_pods(self, kubelets: Sequence[Ref[Any]]) -> None:
         """Let the pods end unless ``keep_containers`` is set. Call it while ``kubelets`` run. The pods stay in the
-        store and run again at the next start."""
+        store and run again at the next start, unless the machine shuts down: then they fail."""
+        if self._config.data_dir is not None and await is_shutdown(self._config):
+            self.keep_containers = False
+            await shut_down(kubelets, self.stopping, self._clock)
         if self._runtimes and not self.keep_containers:
             await stop_pods(kubelets, self.stopping, self._clock)
 
@@ -254,6 +266,8 @@ class NodeFactory:
         config = msgspec.structs.replace(
             self._node, name=intern(name), address=address, ipv6=ipv6, first=name == self._first, kubelet_port=port
         )
+        if name in self._config.kubelet.get("nodes", ()):
+            config = msgspec.structs.replace(config, settings=node_settings(self._config, name))
         if not self.is_configured(name):
             several = len(self.simulated)
             config = msgspec.structs.replace(
@@ -272,7 +286,8 @@ class NodeFactory:
         prober = SimulatedProber(runtime)
         materials = SimulatedMaterials(client, config, self._world.machine, clock)
         shared = (recorder, self._registrations, self._heartbeats)
-        return partial(YieldingKubelet, self.claims, client, config, runtime, prober, materials, *shared, clock)
+        make = partial(YieldingKubelet, self.claims, client, config, runtime, prober, materials, *shared, clock)
+        return partial(make, manifests=manifests_of(config)) if config.settings.static_pod_path else make
 
     def is_configured(self, name: str) -> bool:
         """Whether the node is one of this machine's own. Others run because somebody created their Node object."""
@@ -295,7 +310,7 @@ class NodeFactory:
         folder = self._folder(config)
         programs = {image: Program(tuple(words)) for image, words in self._config.images.items()}
         runtime = ProcessRuntime(folder / "pods", Images(programs), self.pod_network)
-        return self._real(config, client, recorder, runtime, folder)
+        return self._real(config, client, recorder, runtime, None)
 
     def _used_engine(self) -> Engine:
         """Raises ``ConfigError`` for an invalid address."""
@@ -309,6 +324,7 @@ class NodeFactory:
         return self._engine
 
     def _docker(self, config: NodeConfig, client: Client, recorder: Recorder) -> Make:
+        from orchestrator.composition.image_disks import docker_disk
         from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 
         used, network = self._used_engine(), self._docker_network
@@ -317,11 +333,13 @@ class NodeFactory:
         label, mirrors = identity(self._config.data_dir, config.name), self._config.registry_mirrors
         runtime = DockerRuntime(label, folder / CONTAINERS, used, mirrors, network.name if network else "")
         self._remove = runtime.remove_tree
-        return self._real(config, client, recorder, runtime, folder)
+        collector = self._collector(config, runtime, partial(docker_disk, used))
+        return self._real(config, client, recorder, runtime, collector)
 
     def _cri(self, config: NodeConfig, client: Client, recorder: Recorder) -> Make:
         if not is_installed():
             raise ConfigError("runtime", f"the cri runtime needs further packages: {EXTRA}")
+        from orchestrator.composition.image_disks import cri_disk
         from orchestrator.kubelet.runtime.cri.files import store_socket
         from orchestrator.kubelet.runtime.cri.runtime import CriRuntime
 
@@ -335,9 +353,23 @@ class NodeFactory:
         store_socket(folder / CRI, socket)
         label, mirrors = identity(self._config.data_dir, config.name), self._config.registry_mirrors
         runtime = CriRuntime(label, folder / CRI, socket, mirrors, pod_range(self._config))
-        return self._real(config, client, recorder, runtime, folder)
+        collector = self._collector(config, runtime, partial(cri_disk, runtime))
+        return self._real(config, client, recorder, runtime, collector)
 
-    def _real(self, config: NodeConfig, client: Client, recorder: Recorder, runtime: Runtime, folder: Path) -> Make:
+    def _collector(
+        self, config: NodeConfig, store: Store, disk: Callable[[], Awaitable[Disk | None]]
+    ) -> ImageCollector:
+        from orchestrator.kubelet.garbage.collector import ImageCollector
+        from orchestrator.kubelet.garbage.pulled import PulledImages
+
+        if self._pulled is None:
+            self._pulled = PulledImages(self._folder(config).parent / PULLED)
+        policy = config.settings.images
+        return ImageCollector(config.name, store, self._pulled, policy=policy, disk=disk, clock=self._clock)
+
+    def _real(
+        self, config: NodeConfig, client: Client, recorder: Recorder, runtime: Runtime, collector: ImageCollector | None
+    ) -> Make:
         from orchestrator.kubelet.csi.root import KubeletRoot
         from orchestrator.kubelet.csi.volumes import CsiVolumes
         from orchestrator.kubelet.devices.plugins import DevicePlugins
@@ -350,10 +382,12 @@ class NodeFactory:
         from orchestrator.kubelet.volumes.volumes import Volumes
 
         self._runtimes.append(runtime)
+        folder = self._folder(config)
         folder.mkdir(parents=True, exist_ok=True)
         sources = Sources(client, self._clock)
         plugins = DevicePlugins(folder / "device-plugins", folder / "devices.json") if is_installed() else None
-        images = ImageVolumes(runtime, folder / "images", folder / "volumes", self._remove)
+        ensure = (collector or runtime).ensure_image
+        images = ImageVolumes(runtime, folder / "images", folder / "volumes", self._remove, ensure)
         plugin_folder = None if plugins is None else plugins.folder
         root = KubeletRoot(folder)
         csi = CsiVolumes(client, config.name, root, sources, self._clock, folder / "csi.json") if plugins else None
@@ -364,7 +398,8 @@ class NodeFactory:
         materials = FullMaterials(config, machine(folder, ""), volumes, sources, profiles, self.isolate, plugins)
         prober = NetworkProber(runtime, config.address)
         shared = (recorder, self._registrations, self._heartbeats)
-        return partial(Kubelet, client, config, runtime, prober, materials, *shared)
+        parts = (client, config, runtime, prober, materials)
+        return partial(Kubelet, *parts, *shared, manifests=manifests_of(config), images=collector)
 
     def _folder(self, config: NodeConfig) -> Path:
         if self._config.data_dir is None:

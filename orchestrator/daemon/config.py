@@ -60,6 +60,8 @@ class ClusterConfig:
     """The worker process of each component that runs outside this one. ``composition.placement`` lists the names."""
     apiserver: dict[str, Any] = field(default_factory=dict)
     """Settings of the API server by the names of kube-apiserver's flags (``apiserver.flags``)."""
+    kubelet: dict[str, Any] = field(default_factory=dict)
+    """Settings of nodes by the names of KubeletConfiguration (``daemon.kubelet_settings``)."""
     kubelet_ports: bool | None = None
     """Whether each node serves the API of its kubelet at an HTTPS port. None: the real nodes of a daemon do."""
     tls_names: tuple[str, ...] = ()
@@ -227,6 +229,10 @@ def convert(name: str, value: Any, folder: Path) -> Any:
         return [behaviour(number, rule) for number, rule in enumerate(expect(name, value, list))]
     if name == "apiserver":
         return flags(expect(name, value, dict), folder)
+    if name == "kubelet":
+        from orchestrator.daemon.kubelet_settings import checked
+
+        return checked(expect(name, value, dict), folder)
     if name == "tlsSAN":
         return tls_names(value)
     if name == "joins":
@@ -317,6 +323,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "store": config.store,
         "tlsSAN": list(config.tls_names),
         "apiserver": config.apiserver,
+        "kubelet": config.kubelet,
         "encryptionKeys": config.encryption_keys and str(config.encryption_keys.absolute()),
         "history": config.history and {"age": f"{config.history.seconds}s", "size": config.history.bytes},
     }

@@ -11,13 +11,15 @@ In reading order:
 - ``plan``, ``end``, ``phase``, ``restart``, ``backoff`` (pure: decide what to do), ``action``, ``executor``
 - ``status``, ``container_status``, ``conditions`` (pure: compute the pod's status), ``status_writer``
 - ``probe`` (pure), ``probes``, ``prober``, ``network_prober``, ``http_probe``
-- ``node``, ``node_keeper``, ``registrations``, ``heartbeats`` (the Node and Lease objects)
+- ``settings``, ``node``, ``node_keeper``, ``registrations``, ``heartbeats`` (the Node and Lease objects)
+- ``static/`` (pods from files), ``shutdown`` (pure: the order in which pods end with their machine)
+- ``upkeep`` (periodic work), ``pressure`` (pure), ``evictor``, ``garbage/`` (dead containers and unused images)
 - ``materials``, ``full_materials``, ``simulated_materials``, ``environment``, ``volumes/`` (files, variables and
   configuration of containers)
 - ``sandbox``, ``resolver``, ``hosts`` (pure: what the containers of a pod share), ``confinement`` (security profiles),
   ``support`` (which fields runtimes serve)
 - ``credentials`` (pure), ``node_credentials`` (for private images)
-- ``opening``, ``sessions``, ``dialing`` (logs, exec, attach, port-forward)
+- ``answers``, ``usage``, ``images``, ``opening``, ``sessions``, ``dialing`` (logs, exec, attach, port-forward)
 - ``runtime/`` (runs the containers)
 
 The next package on the path of a request is ``controllers``, which turns a ready pod's address into an endpoint.

@@ -48,7 +48,7 @@ def host_ports(pod: Pod) -> list[HostPort]:
     ]
 
 
-def refuse(record: Record, others: Mapping[str, Record]) -> Verdict | None:
+def refuse(record: Record, others: Mapping[str, Record], unsafe_sysctls: tuple[str, ...] = ()) -> Verdict | None:
     """The verdict on a pod that cannot run here. None if it can, has ended or is being deleted."""
     pod = record.pod()
     system = pod.spec.os
@@ -56,7 +56,7 @@ def refuse(record: Record, others: Mapping[str, Record]) -> Verdict | None:
         return Verdict("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS")
     security = pod.spec.security_context
     if security is not None and security.sysctls and not pod.deleting and not is_terminal(pod):
-        unsafe = next((one.name for one in security.sysctls if sysctl_name(one.name) not in SAFE_SYSCTLS), "")
+        unsafe = next((one.name for one in security.sysctls if not _is_allowed(one.name, unsafe_sysctls)), "")
         if unsafe:
             return Verdict("SysctlForbidden", f'forbidden sysctl: "{unsafe}" not allowlisted')
     wanted = host_ports(pod)
@@ -69,6 +69,12 @@ def refuse(record: Record, others: Mapping[str, Record]) -> Verdict | None:
         if not is_terminal(held) and any(_clash(one, two) for one in wanted for two in host_ports(held)):
             return Verdict("NodePorts", "Pod was rejected: Predicate NodePorts failed")
     return None
+
+
+def _is_allowed(sysctl: str, patterns: tuple[str, ...]) -> bool:
+    name = sysctl_name(sysctl)
+    prefixes = tuple(one[:-1] for one in patterns if one.endswith("*"))
+    return name in SAFE_SYSCTLS or name in patterns or name.startswith(prefixes)
 
 
 def _clash(one: HostPort, two: HostPort) -> bool:

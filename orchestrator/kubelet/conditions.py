@@ -1,6 +1,6 @@
 """The pod conditions that the kubelet sets. Pure.
 
-Conditions of other components, such as readiness gates and DisruptionTarget, are kept unchanged.
+Conditions of other components, such as readiness gates, are kept unchanged.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from orchestrator.kubelet.pod import Container, Pod, is_sidecar
 from orchestrator.kubelet.runtime.runtime import State
 
 OWNED = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
+DISRUPTION = "DisruptionTarget"
 
 Finding = tuple[str, str, str]
 """Status, reason and message of a condition."""
@@ -40,6 +41,10 @@ def conditions(pod: Pod, observed: Observed, phase: str, now: float) -> list[Obj
     ]
     if len(before) > 1:
         result += [one for kind, one in before.items() if kind not in OWNED and kind not in resize.CONDITIONS]
+    if observed.verdict is not None and observed.verdict.disruption:
+        finding = ("True", "TerminationByKubelet", observed.verdict.message)
+        result = [one for one in result if one["type"] != DISRUPTION]
+        result.append(_condition(DISRUPTION, finding, before.get(DISRUPTION), moment, generation))
     if observed.resize is not None:
         result += resize.conditions(observed.resize)
     return result

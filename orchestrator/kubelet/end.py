@@ -29,6 +29,8 @@ def plan_end(pod: Pod, observed: Observed, now: float, steps: Steps) -> None:
     deadline = since if observed.gone else since + pod.grace_seconds()
     if observed.stop_by is not None:
         deadline = min(deadline, observed.stop_by)
+    if observed.verdict is not None and observed.verdict.grace_seconds is not None:
+        deadline = min(deadline, since + observed.verdict.grace_seconds)
     sidecars = [one.name for one in pod.init_containers() if is_sidecar(one)]
     alive = [one.name for one in observed.containers.values() if one.state is State.RUNNING]
     mains = [name for name in alive if name not in sidecars]

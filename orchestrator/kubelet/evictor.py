@@ -1,22 +1,35 @@
-"""Evicts pods from a machine that runs out of memory or disk space, one at a time."""
+"""Relieves a machine that runs out of memory, disk space or process ids: garbage goes first, then one pod at a time."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from actors import Clock
 from actors.log import Log
 from orchestrator.kubelet.disk_limits import Disks
+from orchestrator.kubelet.garbage.collector import ImageCollector
+from orchestrator.kubelet.garbage.remains import remove_remains
 from orchestrator.kubelet.materials import Claims, Materials
 from orchestrator.kubelet.observed import Verdict
-from orchestrator.kubelet.pressure import MEMORY, Candidate, choose, explained, is_critical, shortages
+from orchestrator.kubelet.pressure import (
+    DISK_PRESSURE,
+    MEMORY,
+    PIDS,
+    Candidate,
+    Reading,
+    Shortage,
+    choose,
+    disk_readings,
+    eviction,
+    is_critical,
+    shortages,
+)
 from orchestrator.kubelet.record import Record
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.process.figures import process_ids
 from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.settings import MEMORY_AVAILABLE, PIDS_AVAILABLE, NodeSettings
 from orchestrator.kubelet.usage import Machines
-
-TRANSITION_SECONDS = 300.0
-"""How long a condition of the Node outlives its cause, so that evicted pods do not come back at once."""
 
 log = Log(name="orchestrator.kubelet")
 
@@ -24,42 +37,74 @@ log = Log(name="orchestrator.kubelet")
 class Evictor:
     """A part of the kubelet's actor. Without a machine of its own, a node has no pressure."""
 
-    __slots__ = ("_clock", "_materials", "_runtime", "_seen", "pressure")
-
-    def __init__(self, runtime: Runtime, materials: Materials, clock: Clock) -> None:
+    def __init__(
+        self,
+        runtime: Runtime,
+        materials: Materials,
+        clock: Clock,
+        settings: NodeSettings,
+        images: ImageCollector | None,
+    ) -> None:
         self._runtime = runtime
         self._materials = materials
         self._clock = clock
+        self._settings = settings
+        self._images = images
         self._seen: dict[str, float] = {}
         self.pressure: frozenset[str] = frozenset()
         """The conditions of the Node that are true."""
 
-    async def check(self, records: Iterable[Record]) -> tuple[Record, Verdict] | None:
+    async def check(self, records: Collection[Record]) -> tuple[Record, Verdict] | None:
         """Update ``pressure`` and choose the pod to evict, if there is one. Raises ``RuntimeFailure``."""
-        usage = await self._runtime.machine_usage() if isinstance(self._runtime, Machines) else None
-        found = [] if usage is None else [*shortages(usage)]
+        found = await self._shortages()
         now = self._clock.monotonic()
         self._seen |= {one.condition: now for one in found}
-        self.pressure = frozenset(one for one, at in self._seen.items() if now - at < TRANSITION_SECONDS)
+        lasting = self._settings.pressure_transition_seconds
+        self.pressure = frozenset(one for one, at in self._seen.items() if now - at < lasting or at == now)
+        if found and found[0].condition == DISK_PRESSURE and await self._reclaim(records):
+            found = await self._shortages()
         if not found:
             return None
-        alive = {one.uid: one for one in records if not one.finished and one.observed.alive()}
-        if any(one.observed.verdict is not None for one in alive.values()):
+        alive = [one for one in records if not one.finished and one.observed.alive()]
+        if any(one.observed.verdict is not None for one in alive):
             return None  # What it leaves may be enough.
         worst = found[0]
-        used = await (self._memory() if worst.resource == MEMORY else self._disk(alive.values()))
-        pods = [one.pod() for one in alive.values()]
-        candidates = [Candidate(pod, used.get(pod.uid, 0)) for pod in pods if not is_critical(pod)]
-        chosen = choose(candidates, worst.resource)
+        used = await self._used(worst.resource, alive)
+        chosen = choose((Candidate(one, used.get(one.uid, 0)) for one in alive if not is_critical(one)), worst.resource)
         if chosen is None:
             log.warning("the machine runs out of a resource, and no pod can be evicted", resource=worst.resource)
             return None
-        return alive[chosen.pod.uid], Verdict("Evicted", explained(worst, chosen))
+        return chosen.record, eviction(worst, chosen)
 
-    async def _memory(self) -> dict[str, int]:
-        """The working sets of all pods."""
+    async def _shortages(self) -> list[Shortage]:
+        usage = await self._runtime.machine_usage() if isinstance(self._runtime, Machines) else None
+        if usage is None:
+            return []
+        thresholds, size = self._settings.eviction_hard, self._settings.memory_bytes
+        readings = disk_readings("nodefs", usage.disk)
+        if any(signal.startswith("imagefs.") for signal in thresholds):
+            readings |= disk_readings("imagefs", usage.disk if self._images is None else await self._images.disk())
+        if (available := usage.memory_available_bytes) is not None:
+            if size:  # The node is a part of the machine, and either can run out.
+                available = min(available, max(size - sum((await self._used(MEMORY, ())).values()), 0))
+            readings[MEMORY_AVAILABLE] = Reading(available, size or usage.memory_capacity_bytes)
+        if PIDS_AVAILABLE in thresholds and (ids := process_ids()) is not None:
+            readings[PIDS_AVAILABLE] = Reading(*ids)
+        return [*shortages(readings, thresholds)]
+
+    async def _reclaim(self, records: Collection[Record]) -> bool:
+        """Delete what ended pods have left, then unused images. Returns whether there was anything."""
+        removed = await remove_remains(records, self._runtime, self._materials)
+        return (self._images is not None and await self._images.delete_unused(records)) or removed
+
+    async def _used(self, resource: str, records: Iterable[Record]) -> dict[str, int]:
+        """By the uid of each pod. The use of inodes is estimated by that of disk space."""
+        if resource not in (MEMORY, PIDS):
+            return await self._disk(records)
         figures = await self._runtime.figures()
-        return {pod.uid: sum(one.memory_bytes for one in pod.containers) for pod in figures}
+        if resource == MEMORY:
+            return {pod.uid: sum(one.memory_bytes for one in pod.containers) for pod in figures}
+        return {pod.uid: sum(one.details.processes if one.details else 1 for one in pod.containers) for pod in figures}
 
     async def _disk(self, records: Iterable[Record]) -> dict[str, int]:
         """What pods have written to their containers and to volumes that end with them."""

@@ -25,7 +25,7 @@ from orchestrator.kubelet.resize import WHOLE, granted
 from orchestrator.kubelet.resizer import Resizer
 from orchestrator.kubelet.restart import restart_at, restarts
 from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import FindLogins, Logins, Runtime, Sandbox, SandboxConfig, State
+from orchestrator.kubelet.runtime.runtime import EnsureImage, FindLogins, Logins, Runtime, Sandbox, SandboxConfig, State
 from orchestrator.kubelet.sandbox import unreachable
 from orchestrator.kubelet.status import Host, pod_status
 from orchestrator.kubelet.support import refusals, unenforced
@@ -53,6 +53,7 @@ class Executor:
 
     __slots__ = (
         "_clock",
+        "_ensure",
         "_hooks",
         "_host",
         "_materials",
@@ -76,7 +77,9 @@ class Executor:
         *,
         spawn: Spawn,
         poke: Poke,
+        ensure: EnsureImage,
     ) -> None:
+        self._ensure = ensure
         self._runtime = runtime
         self._sandboxes = asyncio.Semaphore(MAX_SANDBOXES) if runtime.starts else UNBOUNDED
         self._materials = materials
@@ -102,9 +105,8 @@ class Executor:
                 return
 
     def _is_unwanted(self, record: Record) -> bool:
-        """Whether the pod was deleted, or its node was stopped, while it waited for its start."""
-        observed = record.observed
-        return observed.gone or observed.stop_by is not None or record.pod().deleting
+        """Whether the pod was deleted or evicted, or its node was stopped, while it waited for its start."""
+        return record.observed.ending(record.pod())
 
     def _failed(self, record: Record, step: Action, failure: RuntimeFailure) -> None:
         now = self._clock.time()
@@ -254,7 +256,7 @@ class Executor:
                 self._report.normal(record, "Pulling", f'Pulling image "{image}"', container.name)
             return await find(name)
 
-        image_id = await self._runtime.ensure_image(image, container.image_pull_policy, find_and_tell)
+        image_id = await self._ensure(image, container.image_pull_policy, find_and_tell)
         message = PRESENT.format(image)
         if began:
             message = f'Successfully pulled image "{image}" in {self._clock.monotonic() - began:.3g}s'

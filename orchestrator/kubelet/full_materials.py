@@ -22,7 +22,7 @@ from orchestrator.kubelet.hosts_file import HOSTS, write_hosts
 from orchestrator.kubelet.node import NodeConfig, place_of
 from orchestrator.kubelet.node_credentials import config_file, node_logins
 from orchestrator.kubelet.oom_score import oom_score
-from orchestrator.kubelet.pod import Container, Pod
+from orchestrator.kubelet.pod import CONFIG_HASH, Container, Pod
 from orchestrator.kubelet.record import Record
 from orchestrator.kubelet.resize import container_size
 from orchestrator.kubelet.resolver import Resolver, read_resolver, resolver_of
@@ -50,6 +50,8 @@ LOOPBACK = "127.0.0.1"
 RESOLV_CONF = Path("/etc/resolv.conf")
 SYSTEMD_RESOLV_CONF = Path("/run/systemd/resolve/resolv.conf")
 STUB = "127.0.0.53"
+SERVICES_SECONDS = 2.0
+"""How long a static pod waits for the list of Services."""
 
 
 class FullMaterials:
@@ -194,14 +196,22 @@ class FullMaterials:
     async def _environment(self, pod: Pod, spec: Object, container: Object, place: Place) -> dict[str, str]:
         namespace = pod.metadata.namespace
         found = await self._sources.configuration(namespace, referenced(container))
-        services = [one for one in await self._sources.services("default") if one["metadata"]["name"] == "kubernetes"]
-        if spec.get("enableServiceLinks", True):
-            services += await self._sources.services(namespace)
+        services: list[Object] = []
+        if CONFIG_HASH in (pod.metadata.annotations or ()):  # A static pod starts without the API server too.
+            with suppress(RuntimeFailure, TimeoutError):
+                services = await asyncio.wait_for(self._services(namespace, spec), SERVICES_SECONDS)
+        else:
+            services = await self._services(namespace, spec)
         files: Files = {}
         for volume, path in referenced_files(container):
             folder = await self._volumes.find(pod, spec, volume)
             files[volume, path] = await asyncio.to_thread(read_file, folder, path)
         return environment(pod, container, found, services, place, files)
+
+    async def _services(self, namespace: str, spec: Object) -> list[Object]:
+        """Those for which a container gets variables."""
+        found = [one for one in await self._sources.services("default") if one["metadata"]["name"] == "kubernetes"]
+        return found + await self._sources.services(namespace) if spec.get("enableServiceLinks", True) else found
 
     async def _mounts(self, pod: Pod, spec: Object, container: Object, env: dict[str, str]) -> tuple[Mount, ...]:
         mounts = []

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from typing import Protocol, runtime_checkable
 
 import msgspec
@@ -17,6 +17,9 @@ from orchestrator.kubelet.sessions import SessionActor
 
 PENDING_FRAMES = 16
 """Pieces of an archive that may wait for the runtime."""
+
+Loaded = Callable[[list[str]], None]
+"""Gets the names of the images in an archive."""
 
 
 @runtime_checkable
@@ -53,9 +56,9 @@ async def list_images(runtime: Runtime) -> Images:
         raise Refused("failed", failure.message) from failure
 
 
-async def load_images(message: LoadImages, runtime: Runtime, context: Context) -> Opened:
+async def load_images(message: LoadImages, runtime: Runtime, context: Context, loaded: Loaded | None) -> Opened:
     """Start the child actor that receives the archive."""
-    stream = ArchiveStream(await _store(runtime))
+    stream = ArchiveStream(await _store(runtime), loaded)
     return Opened(await context.spawn(SessionActor, stream, message.subscriber, restart=temporary))
 
 
@@ -76,12 +79,16 @@ async def _store(runtime: Runtime) -> ImageStore:
 class ArchiveStream:
     """Hands an archive to the runtime while it arrives."""
 
-    def __init__(self, store: ImageStore) -> None:
+    def __init__(self, store: ImageStore, loaded: Loaded | None) -> None:
+        self._loaded = loaded
         self._store = store
         self._pieces: asyncio.Queue[bytes] = asyncio.Queue(PENDING_FRAMES)
 
     async def output(self) -> AsyncIterator[tuple[int, bytes]]:
-        yield STDOUT, msgspec.json.encode(await self._store.load_images(self._received()))
+        names = await self._store.load_images(self._received())
+        if self._loaded is not None:
+            self._loaded(names)
+        yield STDOUT, msgspec.json.encode(names)
 
     async def _received(self) -> AsyncIterator[bytes]:
         while piece := await self._pieces.get():

@@ -8,10 +8,10 @@ written in batches.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Coroutine
-from typing import Any, NamedTuple
-
-import msgspec
+import asyncio
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from actors import Clock
 from actors.log import Log
@@ -20,39 +20,36 @@ from orchestrator.apimachinery.interned import interned_at
 from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
-from orchestrator.client.node import OpenAttach, OpenExec, OpenLog, OpenPort
-from orchestrator.client.node_images import ListImages, LoadImages, RemoveImage
-from orchestrator.client.node_usage import NodeStats, NodeUsage, PodStats
-from orchestrator.client.recorder import Recorder
+from orchestrator.client.recorder import WARNING, Involved, Recorder
 from orchestrator.client.reflector import Open, Query, Reflector
 from orchestrator.kubelet.admission import refuse
-from orchestrator.kubelet.disk_limits import over_limit
+from orchestrator.kubelet.answers import Answers, Question
 from orchestrator.kubelet.driver import Driver
-from orchestrator.kubelet.evictor import Evictor
 from orchestrator.kubelet.executor import Executor
 from orchestrator.kubelet.heartbeats import Heartbeats
 from orchestrator.kubelet.hook import Hooks
-from orchestrator.kubelet.images import list_images, load_images, remove_image
 from orchestrator.kubelet.materials import Claims, Devices, Materials
 from orchestrator.kubelet.messages import (
+    Beaten,
     CheckWatch,
     Describe,
     FindOrphans,
     Heartbeat,
     KubeletStatus,
+    ManifestsChanged,
     PodChanged,
     Refresh,
     Register,
+    ShutDown,
     StopPods,
     Wake,
 )
 from orchestrator.kubelet.node import STATUS_HEARTBEATS, NodeConfig
 from orchestrator.kubelet.node_keeper import NodeKeeper
 from orchestrator.kubelet.observed import Verdict
-from orchestrator.kubelet.opening import open_session
-from orchestrator.kubelet.phase import is_terminal
-from orchestrator.kubelet.placement import Placement, is_unchecked
-from orchestrator.kubelet.pod import decode_spec, decode_uid
+from orchestrator.kubelet.placement import Placement, is_new, is_unchecked
+from orchestrator.kubelet.pod import CONFIG_MIRROR, decode_spec, decode_uid
+from orchestrator.kubelet.pressure import rejection
 from orchestrator.kubelet.prober import Prober
 from orchestrator.kubelet.probes import Probes
 from orchestrator.kubelet.record import Record
@@ -62,16 +59,24 @@ from orchestrator.kubelet.resize import Resize, noticed, restored
 from orchestrator.kubelet.resizer import Resizer
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.shutdown import REJECTED, Shutdown
 from orchestrator.kubelet.status import Host
 from orchestrator.kubelet.status_writer import StatusWriter
-from orchestrator.kubelet.usage import node_usage, pod_usages
 from orchestrator.kubelet.wakes import Wakes
 from orchestrator.store.protocol import Changes, Event
 
+if TYPE_CHECKING:
+    from orchestrator.kubelet.garbage.collector import ImageCollector
+    from orchestrator.kubelet.static.manifests import Manifests
+    from orchestrator.kubelet.static.pods import StaticPods
+    from orchestrator.kubelet.upkeep import Upkeep
+
 REFRESH_SECONDS = 10.0
-"""Interval for updating the files of volumes from ConfigMaps, Secrets and tokens."""
+"""Interval of ``Upkeep``."""
 MAX_STEP_BACK_SECONDS = 2.0
 """By how much the wall clock may be set back without consequences: restarts and probes are late by as much."""
+WAIT_SECONDS = 0.5
+"""How often a watch that has to be opened looks whether a heartbeat has reached the API server again."""
 HURRY_SECONDS = 0.5
 """By how much a repeated ``StopPods`` must be earlier to have an effect: messages are delayed by different times."""
 
@@ -93,11 +98,19 @@ class PodWorkers(NamedTuple):
 
 
 class Kubelet(Reflector):
-    """``runtime`` and ``prober`` belong to this node and outlive the actor. All kubelets of the process share
-    ``registrations`` and ``heartbeats``. ``clock`` defaults to the system's."""
+    """``runtime``, ``prober``, ``manifests`` and ``images`` belong to this node and outlive the actor. All kubelets of
+    the process share ``registrations`` and ``heartbeats``. ``clock`` defaults to the system's."""
 
     backoff_max_seconds = 10.0
     """Applies to the back-off of registrations too."""
+
+    # Few nodes have these, and defaults of the class cost the others no memory.
+    _manifests: Manifests | None = None
+    _images: ImageCollector | None = None
+    _static: StaticPods | None = None
+    _upkeep: Upkeep | None = None
+    _shutdown: Shutdown | None = None
+    _beating = False
 
     def __init__(
         self,
@@ -110,8 +123,13 @@ class Kubelet(Reflector):
         registrations: Registrations,
         heartbeats: Heartbeats,
         clock: Clock | None = None,
+        *,
+        manifests: Manifests | None = None,
+        images: ImageCollector | None = None,
     ) -> None:
         super().__init__(client)
+        if manifests is not None or images is not None:
+            self._manifests, self._images = manifests, images
         self._clock = clock
         self._registrations = registrations
         self._heartbeats = heartbeats
@@ -124,10 +142,10 @@ class Kubelet(Reflector):
         self._beats = 0
         self._wall_offset: float | None = None
         # Wall time minus monotonic time, at the last heartbeat.
-        self._refreshing = False
         self._stop_by: float | None = None
         self._node: NodeKeeper
-        self._evictor: Evictor
+        self._reporting: asyncio.Task[None]
+        # Tells the API server that the node shuts down.
         self._unchecked: list[Record] = []
         """New pods that may not fit the node."""
         self._resizing = False
@@ -137,7 +155,6 @@ class Kubelet(Reflector):
 
     async def start(self) -> None:
         self._node = NodeKeeper(self._client, self._config, self._runtime, self._clock or self.context.clock)
-        self._evictor = Evictor(self._runtime, self._materials, self._clock or self.context.clock)
         await self._runtime.start(self._pod_changed)
         if isinstance(self._materials, Devices) and self._materials.devices is not None:
             await self._materials.devices.open()
@@ -146,6 +163,8 @@ class Kubelet(Reflector):
             await self._materials.open()
         if self._materials.refreshes:
             self.context.send_every(REFRESH_SECONDS, Refresh())
+        if self._manifests is not None:
+            await self._start_static(self._manifests)
         if self._config.register:
             self._registrations.ask(self.context.ref)
         else:
@@ -159,18 +178,22 @@ class Kubelet(Reflector):
     def _assemble(self) -> PodWorkers:
         context = self.context
         clock = self._clock or context.clock
-        host = Host(self._config.address, self._runtime.name, self._config.ipv6)
+        host = self._host()
         reporter = Reporter(self._recorder, normal=self._config.normal_events)
         spawn, poke = context.task, self._pod_changed
-        writer = StatusWriter(self._client, host, clock, spawn=spawn, forget=self._forget)
+        writer = StatusWriter(self._client, host, clock, spawn=spawn, forget=self._forget, keep=self._keep_static)
         probes = Probes(self._prober, reporter, clock, spawn=spawn, poke=poke)
         hooks = Hooks(self._runtime, self._prober, clock)
         resizer = Resizer(self._client, self._config.name, self._runtime, reporter, clock)
         shared = (hooks, resizer, reporter, clock, host)
-        executor = Executor(self._runtime, self._materials, *shared, spawn=spawn, poke=poke)
+        ensure = (self._images or self._runtime).ensure_image
+        executor = Executor(self._runtime, self._materials, *shared, spawn=spawn, poke=poke, ensure=ensure)
         driver = Driver(self._runtime, executor, probes, writer, clock)
         placement = Placement(self._client, self._config.name, clock)
         return PodWorkers(driver, writer, Wakes(clock, self._wake), resizer, placement)
+
+    def _host(self) -> Host:
+        return Host(self._config.address, self._runtime.name, self._config.ipv6)
 
     async def receive(self, message: Any) -> Any:
         match message:
@@ -181,89 +204,56 @@ class Kubelet(Reflector):
             case Wake():
                 await self._probe(self._pod_workers().wakes.due(self._records))
             case Refresh():
-                self._refresh_soon()
+                self._refresh()
+            case ManifestsChanged():
+                await self._drive_all(self._static_changes())
             case FindOrphans():
                 await self._find_orphans(set())
             case Heartbeat():
                 await self._beat()
             case CheckWatch():
                 await self._check_silence()
+            case Beaten(regained=regained):
+                self._beating = False
+                await self._after_beat(regained=regained)
+            case Register() if self._is_remote():
+                self.context.task(self._register(), "registration")
             case Register():
                 await self._register()
-            case PodStats(uid=uid):
-                return await self._answer(pod_usages(self._runtime, uid))
-            case NodeStats():
-                return await self._answer(self._usage(message))
-            case OpenLog() | OpenExec() | OpenAttach() | OpenPort():
-                opening = open_session(message, self._records, self._runtime, self.context, self._config.address)
-                return self.context.later(opening, "open session")
-            case ListImages():
-                return self.context.later(list_images(self._runtime), "list images")
-            case LoadImages():
-                return self.context.later(load_images(message, self._runtime, self.context), "load images")
-            case RemoveImage(name=name):
-                return self.context.later(remove_image(name, self._runtime), "remove image")
             case StopPods(seconds=seconds):
                 return await self._stop_pods(seconds)
+            case ShutDown():
+                return await self._shut_down()
             case Describe():
                 return self._describe()
+            case Open() if self._node.silent and self._is_remote():
+                self.context.send_after(WAIT_SECONDS, message)
+            case _ if isinstance(message, Question):
+                return await self._answers().answer(message, self._now())
             case _:
                 await super().receive(message)
         return None
 
-    async def _usage(self, asked: NodeStats) -> NodeUsage:
-        found = await node_usage(self._runtime, self._config.name, self._now(), asked)
-        if asked.volumes and isinstance(self._materials, Claims):
-            volumes = [one for record in list(self._records.values()) for one in await self._materials.claims(record)]
-            found = msgspec.structs.replace(found, volumes=tuple(volumes))
-        return msgspec.structs.replace(found, terminations=self._pod_workers().driver.terminations.counts())
+    def _answers(self) -> Answers:
+        terminations = None if self._workers is None else self._workers.driver.terminations
+        mirrors = None if self._static is None else self._static.mirrors
+        parts = (self.context, self._config, self._runtime, self._materials, self._records)
+        return Answers(*parts, terminations, mirrors, self._images)
 
-    async def _answer(self, usage: Coroutine[Any, Any, Any]) -> Any:
-        """Reply with the result. A runtime that waits must not delay the heartbeats."""
-        return self.context.later(usage, "usage") if self._runtime.waits else await usage
+    def _refresh(self) -> None:
+        if self._upkeep is None:
+            from orchestrator.kubelet.upkeep import Upkeep
 
-    def _refresh_soon(self) -> None:
-        if not self._refreshing:
-            self._refreshing = True
-            self.context.task(self._refresh(), "volume refresh")
+            parts = (self.context, self._runtime, self._materials)
+            self._upkeep = Upkeep(
+                *parts, node=self._node, records=self._records, images=self._images, evict=self._evict
+            )
+        self._upkeep.begin()
 
-    async def _refresh(self) -> None:
-        """Update the files of volumes from their ConfigMaps and Secrets, and renew tokens before they expire."""
-        try:
-            await self._relieve()
-            for record in list(self._records.values()):
-                observed = record.observed
-                if not observed.volumes_ready or observed.terminating_since is not None or record.finished:
-                    continue
-                pod = record.pod()
-                if is_terminal(pod):
-                    continue
-                try:
-                    await self._materials.prepare(pod, record.object())
-                    why = await self._materials.overfull(pod, record.object())
-                    why = why or await over_limit(pod, observed, self._runtime)
-                    if why:
-                        self._end(record, Verdict("Evicted", why))
-                        self._pod_changed(record.uid)
-                except RuntimeFailure as failure:
-                    log.warning("volumes were not refreshed", pod=record.title, reason=failure.message)
-        finally:
-            self._refreshing = False
-
-    async def _relieve(self) -> None:
-        """Evict a pod if the machine runs out of memory or disk space."""
-        try:
-            found = await self._evictor.check(list(self._records.values()))
-        except (RuntimeFailure, OSError) as failure:
-            log.warning("the machine was not measured", node=self._config.name, reason=str(failure))
-            return
-        if self._evictor.pressure != self._node.pressure:
-            self._node.pressure = self._evictor.pressure
-            if self._node.uid:
-                await self._node.report()
-        if found is not None:
-            self._end(*found)
-            self._pod_changed(found[0].uid)
+    def _evict(self, record: Record, verdict: Verdict) -> None:
+        if record.observed.verdict is None:
+            self._end(record, verdict)
+            self._pod_changed(record.uid)
 
     async def stop(self, exit: Any) -> None:
         if self._workers is not None:
@@ -288,6 +278,11 @@ class Kubelet(Reflector):
 
     # The Node and Lease objects
 
+    def _is_remote(self) -> bool:
+        """Whether requests can take until their timeout. Then the handler does not wait for them, because containers
+        have to be restarted and probed while the API server is away."""
+        return self._runtime.waits and self._client.transport.may_fall_silent
+
     async def _register(self) -> None:
         try:
             await self._try_register()
@@ -304,7 +299,11 @@ class Kubelet(Reflector):
         self._failures = 0
         await self._node.heartbeat()
         self._heartbeats.join(self.context.ref, self.context.random.randrange(self._config.heartbeat_slots))
-        if not self._listed:
+        if self._listed:
+            return
+        if self._is_remote():
+            self.context.ref.tell_nowait(Open(self._attempt))
+        else:
             await self._open()
 
     async def _report(self) -> None:
@@ -325,7 +324,19 @@ class Kubelet(Reflector):
     async def _beat(self) -> None:
         if self._runtime.waits:  # Simulated machines may have a wrong clock on purpose.
             self._check_clock()
-        if await self._node.heartbeat():
+        if not self._is_remote():
+            await self._after_beat(regained=await self._node.heartbeat())
+        elif not self._beating:
+            self._beating = True
+            self.context.task(self._beat_aside(), "heartbeat")
+
+    async def _beat_aside(self) -> None:
+        self.context.ref.tell_nowait(Beaten(await self._node.heartbeat()))
+
+    async def _after_beat(self, *, regained: bool) -> None:
+        if self._node.silent and self._is_remote():
+            return
+        if regained:
             # Frames may have been lost during the outage, and the watch may be dead.
             await self._reopen("the API server is reached again")
         elif self._is_silent():
@@ -336,6 +347,40 @@ class Kubelet(Reflector):
         self._beats += 1
         if self._beats % STATUS_HEARTBEATS == 0:
             await self._report()
+
+    # Static pods
+
+    def _static_pods(self) -> StaticPods:
+        if self._static is None:
+            from orchestrator.kubelet.static.mirrors import Mirrors
+            from orchestrator.kubelet.static.pods import StaticPods
+
+            host, clock, name = self._host(), self._clock or self.context.clock, self._config.name
+            warn = partial(self._recorder.event, Involved("v1", "Node", "", name, uid=name), WARNING)
+            mirrors = Mirrors(self.context, self._client, self._node, host, clock, self._recorder)
+            self._static = StaticPods(self.context, mirrors, host, clock, warn)
+        return self._static
+
+    async def _start_static(self, manifests: Manifests) -> None:
+        """Start the static pods before the API server is asked. Those of earlier manifests may hold their ports."""
+        static = self._static_pods()
+        await static.start(manifests, self._runtime)
+        try:
+            await self._remove_orphans(static.is_outdated)
+        except RuntimeFailure as failure:
+            log.warning("old static pods were not removed", node=self._config.name, reason=failure.message)
+        await self._drive_all(self._static_changes())
+
+    def _static_changes(self) -> list[Record]:
+        new, ending = self._static_pods().changes()
+        for record in new:
+            self._admit(record)
+        return [*new, *ending]
+
+    def _keep_static(self, record: Record) -> None:
+        self._static_pods().keep_status(record)
+        if record.finished:
+            self._forget(record)
 
     # The pods
 
@@ -352,23 +397,25 @@ class Kubelet(Reflector):
             if record is not None:
                 touched.append(record)
         for record in list(self._records.values()):
-            if record.uid not in here:
+            if record.uid not in here and not record.static:
                 record.observed.gone = True
                 touched.append(record)
+        if self._static is not None:
+            self._static.mirrors.listed(here)
         await self._find_orphans(here)
         await (self._drive_resized(touched) if self._resizing else self._drive_all(touched))
 
     async def _find_orphans(self, here: set[str]) -> None:
         try:
-            await self._remove_orphans(here)
+            await self._remove_orphans(lambda uid: uid not in here)
         except RuntimeFailure as failure:
             log.warning("orphans were not removed", node=self._config.name, reason=failure.message)
             self.context.send_after(REFRESH_SECONDS, FindOrphans())
 
-    async def _remove_orphans(self, here: set[str]) -> None:
-        """Remove pods from the runtime that the API server does not have."""
+    async def _remove_orphans(self, is_orphan: Callable[[str], bool]) -> None:
+        """Remove pods from the runtime that neither the API server nor a manifest has."""
         for held in await self._runtime.pods():
-            if held.uid not in here and held.uid not in self._records:
+            if is_orphan(held.uid) and held.uid not in self._records:
                 log.info("orphan removed", pod=f"{held.namespace}/{held.name}", uid=held.uid)
                 await self._runtime.remove_pod(held.uid)
                 await self._materials.forget(held.uid)
@@ -387,11 +434,14 @@ class Kubelet(Reflector):
         if not event.deleted:
             metadata, status, rest = event.value.parts
             return self._put(metadata, status, rest, event.value.mod_revision)
-        key = event.value.key.rsplit("/", 2)
-        record = next((one for one in self._records.values() if [one.namespace, one.name] == key[1:]), None)
-        if record is not None:
-            record.observed.gone = True
-        return record
+        _, namespace, name = event.value.key.rsplit("/", 2)
+        if self._static is not None:
+            self._static.mirrors.deleted(f"{namespace}/{name}")
+        for record in self._records.values():
+            if record.name == name and record.namespace == namespace and not (record.static or record.observed.gone):
+                record.observed.gone = True
+                return record
+        return None
 
     def _put(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> Record | None:
         """Store a pod. Returns its record if it may need work."""
@@ -406,13 +456,23 @@ class Kubelet(Reflector):
             return record if changed else None
         metadata, status, rest = interned_at(revision, (metadata, status, rest))
         record = Record(metadata, status, rest, revision, self._now())
-        pod, verdict = record.pod(), refuse(record, self._records)
+        return self._admit(record)
+
+    def _admit(self, record: Record) -> Record | None:
+        """Take a pod that is new to this kubelet. One that may not run here fails. None for a mirror pod."""
+        pod = record.pod()
+        if not record.static and CONFIG_MIRROR in (pod.metadata.annotations or ()):
+            self._static_pods().mirrors.seen(record)
+            return None
+        verdict = refuse(record, self._records, self._config.settings.unsafe_sysctls)
+        if (self._shutdown or self._node.pressure) and verdict is None and is_new(pod):
+            verdict = REJECTED if self._shutdown else rejection(record, self._node.pressure)
         if verdict is not None:
             self._end(record, verdict)
-        elif is_unchecked(pod, bound_here=self._runtime.waits):
+        elif not record.static and is_unchecked(pod, bound_here=self._runtime.waits):
             self._unchecked.append(record)
         record.observed.stop_by = self._stop_by
-        self._records[uid] = record
+        self._records[record.uid] = record
         if "containerStatuses" in pod.status:
             self._note_resize(record, restored(pod))
         return record
@@ -441,6 +501,20 @@ class Kubelet(Reflector):
         if self._runtime.problem:
             return []
         return [record.title for record in self._records.values() if record.observed.alive()]
+
+    async def _shut_down(self) -> list[str]:
+        if self._shutdown is None:
+            self._shutdown = Shutdown(self._config.settings.shutdown)
+            self._node.shutting_down = True
+            self._reporting = self.context.task(self._node.report(), "shutdown report")
+        records, now = self._records.values(), self._now()
+        ending = self._shutdown.advance(records, now)
+        for record, verdict in ending:
+            record.observed.verdict = verdict
+        await self._drive_all([record for record, _ in ending])
+        unreported = set() if self._static is None else self._static.mirrors.unreported()
+        left = self._shutdown.waiting(records, now, unreported=unreported)
+        return left if left or self._reporting.done() or self._shutdown.is_over(now) else [f"node/{self._config.name}"]
 
     async def _probe(self, due: list[Record]) -> None:
         """Run the due probes. Only pods that are not healthy and stable need a new plan."""

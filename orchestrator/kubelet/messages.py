@@ -15,6 +15,12 @@ class Heartbeat(Tell):
     """Renew the lease. Every ``STATUS_HEARTBEATS``th one also writes the node's status."""
 
 
+class Beaten(Tell):
+    """A heartbeat that ran in a task has ended. ``regained``: the API server answers again after an outage."""
+
+    regained: bool
+
+
 class CheckWatch(Tell):
     """Replace the watch of the node's pods if it has been silent for too long."""
 
@@ -24,7 +30,11 @@ class FindOrphans(Tell):
 
 
 class Refresh(Tell):
-    """Update the files of volumes."""
+    """Update the files of volumes, evict pods and collect garbage."""
+
+
+class ManifestsChanged(Tell):
+    """Static pods may have to start or end."""
 
 
 class PodChanged(Tell):
@@ -44,6 +54,13 @@ class StopPods(Ask[list[str]]):
     """
 
     seconds: float
+
+
+class ShutDown(Ask[list[str]]):
+    """Take the next step of the node's shutdown. Replies at once with the pods that are still waited for.
+
+    It must be repeated until there are none. The pods fail, so that their controllers replace them.
+    """
 
 
 class KubeletStatus(msgspec.Struct, frozen=True):

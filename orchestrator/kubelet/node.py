@@ -11,6 +11,7 @@ from orchestrator.apimachinery.timestamps import rfc3339, rfc3339_micro
 from orchestrator.kubelet.downward import Place
 from orchestrator.kubelet.pod import Pod
 from orchestrator.kubelet.runtime.runtime import Machine, Sandbox
+from orchestrator.kubelet.settings import DISK_AVAILABLE, EVICTION_HARD, MEMORY_AVAILABLE, USUAL, NodeSettings
 
 KUBELET_PORT = 10250
 KUBELET_VERSION = "v1.37.0+podium"
@@ -25,13 +26,11 @@ SLOT_NODES = 10
 """Nodes per slot. A cluster with fewer than twice as many uses a single slot."""
 STATUS_HEARTBEATS = 30
 """Heartbeats between two writes of an unchanged node status: five minutes."""
-MAX_PODS = 110
-EVICTION_MEMORY_BYTES = 100 * 1024 * 1024
-"""Subtracted from allocatable memory, as for the hard eviction threshold of the Kubernetes kubelet."""
+SHUTTING_DOWN = "node is shutting down"
 
 
 class NodeConfig(msgspec.Struct, frozen=True):
-    """The configuration of a node. The ``reserved`` amounts are not available to pods."""
+    """The configuration of a node. ``labels`` and ``taints`` take precedence over those in ``settings``."""
 
     name: str
     address: str = "127.0.0.1"
@@ -40,9 +39,7 @@ class NodeConfig(msgspec.Struct, frozen=True):
     labels: dict[str, str] = {}
     annotations: dict[str, str] = {}
     taints: tuple[Object, ...] = ()
-    max_pods: int = MAX_PODS
-    reserved_cpu_millis: int = 0
-    reserved_memory_bytes: int = 0
+    settings: NodeSettings = USUAL
     capacity: dict[str, str] = {}
     """Extended resources by name."""
     usable: dict[str, str] = {}
@@ -66,23 +63,23 @@ class NodeConfig(msgspec.Struct, frozen=True):
 
 def capacity(config: NodeConfig, machine: Machine) -> dict[str, str]:
     return {
-        "cpu": _millis(machine.cpu_millis),
-        "memory": f"{machine.memory_bytes // 1024}Ki",
+        "cpu": _millis(config.settings.cpu_millis or machine.cpu_millis),
+        "memory": f"{(config.settings.memory_bytes or machine.memory_bytes) // 1024}Ki",
         "ephemeral-storage": f"{machine.storage_bytes // 1024}Ki",
         "hugepages-1Gi": "0",
         "hugepages-2Mi": "0",
-        "pods": str(config.max_pods),
+        "pods": str(config.settings.max_pods),
         **config.capacity,
     }
 
 
 def allocatable(config: NodeConfig, machine: Machine) -> dict[str, str]:
-    memory = max(machine.memory_bytes - config.reserved_memory_bytes - EVICTION_MEMORY_BYTES, 0)
+    cpu, memory, disk = _for_pods(config.settings, machine)
     return {
         **capacity(config, machine),
-        "cpu": _millis(machine.cpu_millis - config.reserved_cpu_millis),
+        "cpu": _millis(cpu),
         "memory": f"{memory // 1024}Ki",
-        "ephemeral-storage": str(machine.storage_bytes * 9 // 10),
+        "ephemeral-storage": str(disk),
         **config.usable,
     }
 
@@ -92,10 +89,17 @@ def place_of(config: NodeConfig, machine: Machine, pod: Pod, sandbox: Sandbox | 
     pod_ip, ipv6 = ("", "") if sandbox is None else (sandbox.ip, sandbox.ipv6)
     if pod.spec.host_network:
         pod_ip, ipv6 = config.address, config.ipv6
-    memory = machine.memory_bytes - config.reserved_memory_bytes - EVICTION_MEMORY_BYTES
-    cpu = machine.cpu_millis - config.reserved_cpu_millis
-    disk = machine.storage_bytes * 9 // 10
-    return Place(config.name, config.address, pod_ip, cpu, max(memory, 0), disk, config.ipv6, ipv6)
+    return Place(config.name, config.address, pod_ip, *_for_pods(config.settings, machine), config.ipv6, ipv6)
+
+
+def _for_pods(settings: NodeSettings, machine: Machine) -> tuple[int, int, int]:
+    """CPU, memory and disk space without what is reserved and what evictions keep free; by default a tenth of the
+    disk."""
+    cpu, memory = settings.cpu_millis or machine.cpu_millis, settings.memory_bytes or machine.memory_bytes
+    memory -= settings.reserved_memory_bytes + settings.eviction_hard[MEMORY_AVAILABLE].of(memory)
+    disk, free = machine.storage_bytes, settings.eviction_hard[DISK_AVAILABLE]
+    disk = disk * 9 // 10 if free is EVICTION_HARD[DISK_AVAILABLE] else disk - free.of(disk)
+    return max(cpu - settings.reserved_cpu_millis, 0), max(memory, 0), max(disk - settings.reserved_storage_bytes, 0)
 
 
 def _millis(millis: int) -> str:
@@ -109,15 +113,21 @@ def labels(config: NodeConfig, machine: Machine) -> dict[str, str]:
         "kubernetes.io/arch": machine.architecture,
         "kubernetes.io/hostname": config.name,
         "kubernetes.io/os": machine.operating_system,
+        **config.settings.labels,
         **config.labels,
     }
+
+
+def merged_taints(*groups: Collection[Object]) -> list[Object]:
+    """Of taints with the same key and effect, the last one counts."""
+    return list({(one["key"], one["effect"]): one for group in groups for one in group}.values())
 
 
 def node_object(config: NodeConfig, machine: Machine, now: float) -> Object:
     """The Node object for the registration."""
     spec: Object = {}
-    if config.taints:
-        spec["taints"] = list(config.taints)
+    if config.taints or config.settings.taints:
+        spec["taints"] = merged_taints(config.settings.taints, config.taints)
     if config.pod_cidr:
         spec["podCIDRs"] = config.pod_cidr.split(",")
         spec["podCIDR"] = spec["podCIDRs"][0]
@@ -146,7 +156,7 @@ def node_status(
 ) -> Object:
     """The node's status. Transition times and extended resources are kept from ``before``, the current status.
 
-    ``problem`` is why the runtime cannot work; "" if it can. ``pressure`` has the true conditions of pressure."""
+    ``problem`` is why the node is not ready; "" if it is. ``pressure`` has the true conditions of pressure."""
     before = before or {}
     extended = {name: amount for name, amount in (before.get("capacity") or {}).items() if "/" in name}
     status: Object = {
@@ -199,6 +209,7 @@ CONDITIONS = (
 PRESSURE = {
     "MemoryPressure": ("True", "KubeletHasInsufficientMemory", "kubelet has insufficient memory available"),
     "DiskPressure": ("True", "KubeletHasDiskPressure", "kubelet has disk pressure"),
+    "PIDPressure": ("True", "KubeletHasInsufficientPID", "kubelet has insufficient PID available"),
 }
 
 
@@ -208,7 +219,7 @@ def _conditions(before: list[Object], now: float, problem: str, pressure: Collec
     found = []
     for kind, status, reason, message in CONDITIONS:
         if problem and kind == "Ready":
-            status, reason, message = "False", "KubeletNotReady", f"container runtime is down: {problem}"
+            status, reason, message = "False", "KubeletNotReady", problem
         if kind in pressure:
             status, reason, message = PRESSURE[kind]
         old = held.pop(kind, None)

@@ -19,6 +19,7 @@ from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.node import (
     HEARTBEAT_SECONDS,
     LEASE_NAMESPACE,
+    SHUTTING_DOWN,
     NodeConfig,
     lease_object,
     node_object,
@@ -39,13 +40,13 @@ class NodeKeeper:
     """A part of the kubelet's actor. Failures are retried with the next heartbeat."""
 
     __slots__ = (
-        *("_client", "_clock", "_config", "_leased", "_problem", "_renewed", "_runtime", "_told", "_unreached"),
-        *("_shown_pressure", "devices", "pressure", "uid"),
+        *("_client", "_clock", "_leased", "_problem", "_renewed", "_runtime", "_told", "_unreached"),
+        *("_shown_pressure", "config", "devices", "pressure", "shutting_down", "silent", "uid"),
     )
 
     def __init__(self, client: Client, config: NodeConfig, runtime: Runtime, clock: Clock) -> None:
         self._client = client
-        self._config = config
+        self.config = config
         self._runtime = runtime
         self._clock = clock
         self._leased = False
@@ -53,12 +54,15 @@ class NodeKeeper:
         # What the node's status says of the runtime.
         self._renewed = clock.monotonic()
         self._unreached = False
-        # Whether the last heartbeat got no reply from the API server.
+        # Whether a heartbeat got no reply since the last one that succeeded.
+        self.silent = False
+        """Whether the last heartbeat got no reply from the API server."""
         self.devices: DevicePlugins | None = None
         self.pressure: frozenset[str] = frozenset()
         """The conditions of pressure that are true."""
         self._shown_pressure = self.pressure
         # Those in the node's status.
+        self.shutting_down = False
         self._told = 0
         # The version of the devices in the node's status.
         self.uid = ""
@@ -67,8 +71,8 @@ class NodeKeeper:
     async def register(self) -> None:
         """Create the Node, or update the labels and status of an existing one. Raises the client's errors."""
         machine = await self._runtime.machine()
-        node = node_object(self._config, machine, self._clock.time())
-        created = None if self._config.adopted else await self._create(node)
+        node = node_object(self.config, machine, self._clock.time())
+        created = None if self.config.adopted else await self._create(node)
         held = created or await self._take_over(node["metadata"]["labels"])
         if created is None or not (held.get("status") or {}).get("conditions"):
             await self._write_status(held.get("status"))
@@ -85,24 +89,27 @@ class NodeKeeper:
 
     async def _take_over(self, wanted: dict[str, str]) -> dict[str, Any]:
         """The existing Node, with this node's labels. Those that its creator chose stay."""
-        held = await self._client.get(NODES, self._config.name)
+        held = await self._client.get(NODES, self.config.name)
         present = held["metadata"].get("labels") or {}
-        chosen = present if self._config.adopted else {}
+        chosen = present if self.config.adopted else {}
         missing = {key: value for key, value in wanted.items() if present.get(key) != value and key not in chosen}
         if not missing:
             return held
-        return await self._client.patch(NODES, self._config.name, document={"metadata": {"labels": missing}})
+        return await self._client.patch(NODES, self.config.name, document={"metadata": {"labels": missing}})
 
     async def _write_status(self, before: dict[str, Any] | None) -> None:
         machine = await self._runtime.machine()
         self._problem = self._runtime.problem
-        config = self._config
+        config = self.config
         if self.devices is not None:
             self._told, (capacity, usable) = self.devices.version, self.devices.amounts()
             config = msgspec.structs.replace(config, capacity=config.capacity | capacity, usable=usable)
-        status = node_status(config, machine, before, self._clock.time(), self._problem, self.pressure)
+        problem = (
+            SHUTTING_DOWN if self.shutting_down else self._problem and f"container runtime is down: {self._problem}"
+        )
+        status = node_status(config, machine, before, self._clock.time(), problem, self.pressure)
         self._shown_pressure = self.pressure
-        await self._client.patch(NODES, self._config.name, document={"status": status}, subresource="status")
+        await self._client.patch(NODES, self.config.name, document={"status": status}, subresource="status")
 
     async def heartbeat(self) -> bool:
         """Renew or create the lease. Write the status too after ``SILENCE_SECONDS`` without a lease, or if the runtime
@@ -116,10 +123,11 @@ class NodeKeeper:
                 await self._lease()
         except (StatusError, TransportError) as failure:
             self._leased = False
-            self._unreached |= isinstance(failure, TransportError)
-            log.warning("heartbeat failed", node=self._config.name, reason=str(failure))
+            self.silent = isinstance(failure, TransportError)
+            self._unreached |= self.silent
+            log.warning("heartbeat failed", node=self.config.name, reason=str(failure))
             return False
-        regained, self._unreached = self._unreached, False
+        regained, self._unreached, self.silent = self._unreached, False, False
         now = self._clock.monotonic()
         silence, self._renewed = now - self._renewed, now
         changed = self.pressure != self._shown_pressure
@@ -130,11 +138,11 @@ class NodeKeeper:
 
     async def _renew(self) -> None:
         change = renewal(self._clock.time())
-        request = requests.patch(LEASES, self._config.name, LEASE_NAMESPACE, change, want=Want.REVISION)
+        request = requests.patch(LEASES, self.config.name, LEASE_NAMESPACE, change, want=Want.REVISION)
         await self._client.request(request)
 
     async def _lease(self) -> None:
-        lease = lease_object(self._config.name, self.uid, self._clock.time())
+        lease = lease_object(self.config.name, self.uid, self._clock.time())
         try:
             await self._client.create(LEASES, lease)
         except StatusError as refusal:
@@ -146,10 +154,10 @@ class NodeKeeper:
     async def report(self) -> None:
         """Write the node's status."""
         try:
-            held = await self._client.get(NODES, self._config.name)
+            held = await self._client.get(NODES, self.config.name)
             await self._write_status(held.get("status"))
         except (StatusError, TransportError, RuntimeFailure) as failure:
-            log.warning("node status was not written", node=self._config.name, reason=str(failure))
+            log.warning("node status was not written", node=self.config.name, reason=str(failure))
             if isinstance(failure, StatusError) and failure.code == 404:
                 self.uid = ""
                 self._leased = False

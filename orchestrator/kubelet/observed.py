@@ -65,6 +65,10 @@ class Verdict(msgspec.Struct, frozen=True, gc=False):
 
     reason: str
     message: str
+    grace_seconds: float | None = None
+    """The most time that the pod gets to end; None: its own grace period."""
+    disruption: bool = False
+    """Whether the node is the cause, and not the pod. Such a pod gets the condition DisruptionTarget."""
 
 
 class Observed(msgspec.Struct, gc=False):

@@ -20,20 +20,24 @@ from orchestrator.kubelet.phase import is_terminal
 from orchestrator.kubelet.pod import Pod, Spec
 from orchestrator.kubelet.record import Record
 from orchestrator.kubelet.resize import Sizes, requested, sizes, units
+from orchestrator.kubelet.settings import CRITICAL_PRIORITY
 
 FRESH_SECONDS = 10.0
 """Maximum age of the Node with which pods are admitted. A pod is rejected only with a current one."""
-CRITICAL = 2_000_000_000
-"""The priority from which a pod is critical, as in Kubernetes."""
 
 log = Log(name="orchestrator.kubelet")
+
+
+def is_new(pod: Pod) -> bool:
+    """Whether no kubelet has accepted the pod yet."""
+    return not (pod.status.get("startTime") or pod.deleting or is_terminal(pod))
 
 
 def is_unchecked(pod: Pod, *, bound_here: bool) -> bool:
     """Whether a pod that is new on the node has to be checked. ``bound_here``: also if a scheduler may have done so."""
     if pod.status.get("startTime") or pod.deleting or is_terminal(pod):
         return False
-    return (bound_here or not pod.status.get("conditions")) and (pod.spec.priority or 0) < CRITICAL
+    return (bound_here or not pod.status.get("conditions")) and (pod.spec.priority or 0) < CRITICAL_PRIORITY
 
 
 class Placement:

@@ -16,6 +16,10 @@ from orchestrator.apimachinery.timestamps import parse_time
 
 MAX_SPECS = 2048
 """Decoded specs in the cache. Pods with equal bytes, such as replicas, share one."""
+CONFIG_HASH, CONFIG_MIRROR, CONFIG_SEEN, CONFIG_SOURCE = (
+    f"kubernetes.io/config.{name}" for name in ("hash", "mirror", "seen", "source")
+)
+"""The annotations of static pods. Only their mirror pods have the second."""
 
 
 class View(msgspec.Struct, frozen=True, rename="camel", gc=False):

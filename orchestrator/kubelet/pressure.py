@@ -2,19 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from orchestrator.client.node_usage import MachineUsage
-from orchestrator.kubelet.node import EVICTION_MEMORY_BYTES
-from orchestrator.kubelet.pod import Pod
+from orchestrator.client.node_usage import Disk
+from orchestrator.kubelet.observed import Verdict
+from orchestrator.kubelet.qos import qos_class
+from orchestrator.kubelet.record import Record
 from orchestrator.kubelet.resize import requested, sizes
+from orchestrator.kubelet.settings import CRITICAL_PRIORITY, DISK_AVAILABLE, MEMORY_AVAILABLE, PIDS_AVAILABLE, Threshold
 
-MEMORY, DISK = "memory", "ephemeral-storage"
-LOW_DISK_BYTES = 1024**3
-"""Kubernetes begins at a tenth of the disk, which is much on the disk of a developer."""
-CRITICAL_PRIORITY = 2_000_000_000
-"""Pods of this priority keep the node working, and are never evicted."""
+MEMORY, DISK, INODES, PIDS = "memory", "ephemeral-storage", "inodes", "pids"
+MEMORY_PRESSURE, DISK_PRESSURE = "MemoryPressure", "DiskPressure"
+SIGNALS = {
+    MEMORY_AVAILABLE: (MEMORY_PRESSURE, MEMORY),
+    DISK_AVAILABLE: (DISK_PRESSURE, DISK),
+    "nodefs.inodesFree": (DISK_PRESSURE, INODES),
+    "imagefs.available": (DISK_PRESSURE, DISK),
+    "imagefs.inodesFree": (DISK_PRESSURE, INODES),
+    PIDS_AVAILABLE: ("PIDPressure", PIDS),
+}
+"""The condition of the Node and the resource of each eviction signal, the most urgent first."""
+EVICTED = "Evicted"
+GRACE_SECONDS = 1.0
+"""What an evicted pod gets to end: the machine cannot wait."""
+MEMORY_TAINT = "node.kubernetes.io/memory-pressure"
+
+
+class Reading(NamedTuple):
+    available: int
+    capacity: int
 
 
 class Shortage(NamedTuple):
@@ -22,45 +39,79 @@ class Shortage(NamedTuple):
 
     condition: str
     resource: str
-    threshold_bytes: int
-    available_bytes: int
+    threshold: int
+    available: int
 
 
 class Candidate(NamedTuple):
     """A pod that may be evicted, and what it uses of the resource."""
 
-    pod: Pod
-    used_bytes: int
+    record: Record
+    used: int
 
 
-def shortages(machine: MachineUsage) -> Iterator[Shortage]:
+def disk_readings(name: str, disk: Disk | None) -> dict[str, Reading]:
+    """The signals of the file system ``nodefs`` or ``imagefs``. Some have no fixed number of inodes."""
+    if disk is None:
+        return {}
+    inodes = {f"{name}.inodesFree": Reading(disk.free_inodes, disk.inodes)} if disk.inodes else {}
+    return {f"{name}.available": Reading(disk.available_bytes, disk.capacity_bytes), **inodes}
+
+
+def shortages(readings: Mapping[str, Reading], thresholds: Mapping[str, Threshold]) -> Iterator[Shortage]:
     """The most urgent first."""
-    if machine.memory_available_bytes is not None and machine.memory_available_bytes < EVICTION_MEMORY_BYTES:
-        yield Shortage("MemoryPressure", MEMORY, EVICTION_MEMORY_BYTES, machine.memory_available_bytes)
-    if machine.disk is not None and machine.disk.available_bytes < LOW_DISK_BYTES:
-        yield Shortage("DiskPressure", DISK, LOW_DISK_BYTES, machine.disk.available_bytes)
+    for signal, (condition, resource) in SIGNALS.items():
+        if signal in readings and signal in thresholds:
+            available, capacity = readings[signal]
+            if available < (least := thresholds[signal].of(capacity)):
+                yield Shortage(condition, resource, least, available)
 
 
-def is_critical(pod: Pod) -> bool:
-    return (pod.spec.priority or 0) >= CRITICAL_PRIORITY
+def is_critical(record: Record) -> bool:
+    return record.static or (record.pod().spec.priority or 0) >= CRITICAL_PRIORITY
 
 
 def choose(candidates: Iterable[Candidate], resource: str) -> Candidate | None:
-    """Who uses more than it requests comes first, then the lowest priority, then the largest use beyond the request."""
+    """Who uses more than it requests comes first, then the lowest priority, then the largest use beyond the request.
+
+    Inodes and process ids cannot be requested."""
 
     def rank(one: Candidate) -> tuple[bool, int, int]:
-        beyond = one.used_bytes - requested(one.pod.spec, sizes(one.pod.spec), (resource,))[resource]
-        return beyond > 0, -(one.pod.spec.priority or 0), beyond
+        spec = one.record.pod().spec
+        if resource in (INODES, PIDS):
+            return True, -(spec.priority or 0), one.used
+        beyond = one.used - requested(spec, sizes(spec), (resource,))[resource]
+        return beyond > 0, -(spec.priority or 0), beyond
 
     return max(candidates, key=rank, default=None)
 
 
-def explained(shortage: Shortage, chosen: Candidate) -> str:
-    """The message of the evicted pod."""
+def eviction(shortage: Shortage, chosen: Candidate) -> Verdict:
+    counted = shortage.resource in (INODES, PIDS)
     threshold, available, used = (
-        f"{amount // 1024}Ki" for amount in (shortage.threshold_bytes, shortage.available_bytes, chosen.used_bytes)
+        str(amount) if counted else f"{amount // 1024}Ki"
+        for amount in (shortage.threshold, shortage.available, chosen.used)
     )
-    return (
+    text = (
         f"The node was low on resource: {shortage.resource}. Threshold quantity: {threshold}, available: {available}. "
-        f"The pod was using {used}. "
+    )
+    text += "" if counted else f"The pod was using {used}. "
+    return Verdict(EVICTED, text, GRACE_SECONDS, disruption=True)
+
+
+def rejection(record: Record, conditions: Collection[str]) -> Verdict | None:
+    """The verdict on a new pod while the Node has these conditions. Low memory keeps only BestEffort pods away."""
+    if is_critical(record):
+        return None
+    if set(conditions) == {MEMORY_PRESSURE} and (qos_class(record.pod()) != "BestEffort" or _tolerates(record)):
+        return None
+    return Verdict(EVICTED, f"Pod was rejected: The node had condition: [{' '.join(sorted(conditions))}]. ")
+
+
+def _tolerates(record: Record) -> bool:
+    return any(
+        (one.get("key") or MEMORY_TAINT) == MEMORY_TAINT
+        and (one.get("effect") or "NoSchedule") == "NoSchedule"
+        and not one.get("value")
+        for one in record.object()["spec"].get("tolerations") or ()
     )

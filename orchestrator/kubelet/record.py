@@ -51,6 +51,9 @@ class Record:
         "working",
     )
 
+    static = False
+    """Whether the pod comes from a file of the node, and not from the API server."""
+
     def __init__(self, metadata: bytes, status: bytes, rest: bytes, revision: int, now: float) -> None:
         self.metadata, self.status, self.rest, self.revision = metadata, status, rest, revision
         self._pod: Pod | None = decode_pod(metadata, status, rest)

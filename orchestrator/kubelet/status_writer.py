@@ -41,7 +41,7 @@ class _Write:
 class StatusWriter:
     """Owns the set of pods whose status may differ from what was written: bounded by the pods of the node."""
 
-    __slots__ = ("_client", "_clock", "_dirty", "_flushing", "_forget", "_host", "_spawn")
+    __slots__ = ("_client", "_clock", "_dirty", "_flushing", "_forget", "_host", "_keep", "_spawn")
 
     def __init__(
         self,
@@ -51,7 +51,10 @@ class StatusWriter:
         *,
         spawn: Callable[[Coroutine[Any, Any, None], str], object],
         forget: Callable[[Record], None],
+        keep: Callable[[Record], None],
     ) -> None:
+        """``keep`` takes the static pods, whose status must not wait for the API server."""
+        self._keep = keep
         self._client = client
         self._host = host
         self._clock = clock
@@ -62,7 +65,10 @@ class StatusWriter:
 
     def mark(self, record: Record) -> None:
         """This pod's status may have changed, or the pod is to be deleted."""
-        self._dirty[record.uid] = record
+        if record.static:
+            self._keep(record)
+        else:
+            self._dirty[record.uid] = record
 
     def flush_soon(self) -> None:
         """Begin to write what is marked, unless that is under way: then it goes with the next batch."""
@@ -104,7 +110,7 @@ class StatusWriter:
                 return
             update = record.update_to(decode_part(record.final)) if record.final is not None else None
             if update is not None:
-                requests.append(_status_request(record, update))
+                requests.append(status_request(record, update))
                 writes.append(_Write(record, update.status))
             requests.append(because(record.deletion(), record.title, record.revision))
             writes.append(_Write(record, None))
@@ -119,7 +125,7 @@ class StatusWriter:
         update = record.update_to(status)
         if update is not None:
             record.sending = update.status
-            requests.append(_status_request(record, update))
+            requests.append(status_request(record, update))
             writes.append(_Write(record, update.status))
         record.rests()
 
@@ -154,7 +160,7 @@ class StatusWriter:
         self.flush_soon()
 
 
-def _status_request(record: Record, update: StatusUpdate) -> Request:
+def status_request(record: Record, update: StatusUpdate) -> Request:
     """A patch with uid and resourceVersion as preconditions."""
     metadata = {"uid": record.uid, "resourceVersion": str(record.revision)}
     body = encode_part({"metadata": metadata, "status": update.patch})

@@ -23,8 +23,8 @@ class Claims(Protocol):
 
 
 class YieldingKubelet(Kubelet):
-    def __init__(self, claims: Claims, *args: Any) -> None:
-        super().__init__(*args)
+    def __init__(self, claims: Claims, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
         self._claims = claims
 
     def _put(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> Record | None:

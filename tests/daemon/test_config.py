@@ -134,7 +134,7 @@ def test_another_process_gets_every_setting() -> None:
         "serviceCIDR": "10.80.0.0/16", "podCIDR": "10.81.0.0/16", "loadBalancerAddresses": "192.0.2.7",
         "clusterDomain": "example", "member": 1, "members": {1: "tcp://127.0.0.1:1"}, "encryptionKeys": "/keys",
         "place": {"door": "edge"}, "apiserver": {"anonymous-auth": False}, "kubeletPorts": False, "tlsSAN": ["a"],
-        "faults": True,
+        "faults": True, "kubelet": {"nodes": {"a": {"staticPodPath": "pods"}}},
         "joins": True, "history": {"age": "1h"},
     }  # fmt: skip
     config = ClusterConfig(**settings(given))

@@ -23,7 +23,7 @@ def digest(data: bytes) -> str:
     return f"sha256:{hashlib.sha256(data).hexdigest()}"
 
 
-def image() -> tuple[bytes, dict[str, bytes]]:
+def image(author: str) -> tuple[bytes, dict[str, bytes]]:
     """The manifest and the blobs by digest."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:
@@ -35,6 +35,7 @@ def image() -> tuple[bytes, dict[str, bytes]]:
     config = json.dumps(
         {
             "architecture": "amd64",
+            "author": author,
             "os": "linux",
             "config": {"Env": ["PATH=/bin"]},
             "rootfs": {"type": "layers", "diff_ids": [digest(buffer.getvalue())]},
@@ -50,9 +51,9 @@ def image() -> tuple[bytes, dict[str, bytes]]:
 
 
 @contextmanager
-def registry() -> Iterator[str]:
-    """Serve the image under every name. Yields the host and port."""
-    manifest, blobs = image()
+def registry(author: str = "") -> Iterator[str]:
+    """Serve the image under every name. Yields the host and port. Another ``author`` gives it another id."""
+    manifest, blobs = image(author)
     allowed = f"Basic {base64.b64encode(f'{USER}:{PASSWORD}'.encode()).decode()}"
 
     class Handler(BaseHTTPRequestHandler):

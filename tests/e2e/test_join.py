@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import re
 import sys
 import time
@@ -11,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.machines import NEAR, Machine, machines
 
@@ -89,6 +91,40 @@ def test_pods_of_two_machines_talk_and_the_server_reaches_both(tmp_path: Path) -
             address = podium("get", "pod", "near", "-o", "jsonpath={.status.podIP}").strip()
             assert re.match(rf"{re.escape(address)} .*GET / ", podium("logs", "far")), "the pod sees the pod's address"
             assert "ready · 1 pods" in other.podium("status", "--data-dir", str(away))
+        finally:
+            stop(other, away)
+            stop(server, home)
+
+
+def test_a_joined_machine_runs_static_pods_while_its_server_is_away(tmp_path: Path) -> None:
+    home, away, manifests = tmp_path / "server", tmp_path / "other", tmp_path / "manifests"
+    manifests.mkdir()
+    taints = "registerWithTaints: [{key: far, effect: NoSchedule}]"
+    (tmp_path / "first.yaml").write_text(f"kubelet: {{{taints}, labels: {{rack: b}}}}")
+    (tmp_path / "second.yaml").write_text("kubelet: {staticPodPath: manifests}")
+    container = workloads.shell("process", f"echo began >> {tmp_path}/log; exec sleep 1000")
+    (manifests / "agent.json").write_text(json.dumps(workloads.pod("agent", container)))
+    (tmp_path / "log").touch()
+    with machines(2) as (server, other):
+
+        def podium(*words: str) -> str:
+            return server.podium(*words, kubeconfig=str(home / "kubeconfig"))
+
+        up = ("up", "-d", "--runtime", "process", "--data-dir", str(home), "--listen", "0.0.0.0")
+        join = ("-d", "--data-dir", str(away), "--config")
+        try:
+            server.podium(*up)
+            command = podium("token", "create").split()[1:]
+            other.podium(*command, "--runtime", "process", "--node-name", "other", *join, str(tmp_path / "first.yaml"))
+            eventually(lambda: podium("get", "nodes", "-l", "rack=b", "-o", "jsonpath={..taints}"), '"far"')
+            stop(other, away)
+            stop(server, home)
+            other.podium("join", *join, str(tmp_path / "second.yaml"))
+            eventually((tmp_path / "log").read_text, "began")
+            server.podium(*up)
+            eventually(lambda: podium("get", "pod", "agent-other"), "1/1", seconds=40)
+            assert podium("exec", "agent-other", "--", "echo", "here") == "here\n"
+            assert (tmp_path / "log").read_text() == "began\n"
         finally:
             stop(other, away)
             stop(server, home)

@@ -17,16 +17,17 @@ from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.node_usage import Disk, MachineUsage
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import Recorder
+from orchestrator.daemon.kubelet_settings import settings_of
 from orchestrator.kubelet.heartbeats import Heartbeats
 from orchestrator.kubelet.kubelet import REFRESH_SECONDS, Kubelet
 from orchestrator.kubelet.materials import BareMaterials
 from orchestrator.kubelet.node import NodeConfig
-from orchestrator.kubelet.pressure import CRITICAL_PRIORITY
 from orchestrator.kubelet.prober import SimulatedProber
 from orchestrator.kubelet.registrations import Registrations
 from orchestrator.kubelet.runtime.behaviour import Behaviours
 from orchestrator.kubelet.runtime.runtime import ContainerFigures, PodFigures
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.settings import CRITICAL_PRIORITY
 from tests.kubelet.pods import container, manifest
 
 MIB = 1024**2
@@ -37,7 +38,13 @@ class SmallMachine(SimulatedRuntime):
     """Its pods use as much as ``used`` says by their names, of memory and of the disk."""
 
     memory = disk = PLENTY
+    freed = 0
+    """The disk space that the removal of a pod frees."""
     used: dict[str, int]
+
+    async def remove_pod(self, pod_uid: str) -> None:
+        self.disk += self.freed
+        await super().remove_pod(pod_uid)
 
     async def machine_usage(self) -> MachineUsage:
         return MachineUsage(0, 0, disk=Disk(PLENTY, self.disk, 0, 0, 0), memory_available_bytes=self.memory)
@@ -67,7 +74,8 @@ class Node:
         self.runtime.used = {name: used * MIB for name, (used, _) in pods.items()}
         for number, (name, (_, spec)) in enumerate(pods.items()):
             uid = f"{number:08}-0000-4000-8000-000000000000"
-            await self.client.create(PODS, manifest(*spec.pop("containers", ()), name=name, uid=uid, **spec))
+            pod = manifest(*spec.pop("containers", ()), name=name, uid=uid, **spec)
+            await self.client.create(PODS, pod | {"status": {"phase": "Pending"}})
         await asyncio.sleep(1)
 
     async def evicted(self) -> dict[str, str]:
@@ -85,7 +93,9 @@ class Node:
 
 
 @pytest.fixture
-async def node() -> AsyncIterator[Node]:
+async def node(request: pytest.FixtureRequest) -> AsyncIterator[Node]:
+    """Its parameter is the section ``kubelet`` of a configuration file."""
+    config = NodeConfig("node-1", settings=settings_of(getattr(request, "param", {})))
     async with System(seed=1) as system:
         clock = LoopClock()
         api = await system.spawn(FakeApi, name="api")
@@ -94,9 +104,7 @@ async def node() -> AsyncIterator[Node]:
         runtime = SmallMachine(world)
         shared = (Recorder(None), Registrations(), Heartbeats(clock))
         prober = SimulatedProber(runtime)
-        await system.spawn(
-            lambda: Kubelet(client, NodeConfig("node-1"), runtime, prober, RealMaterials(), *shared), name="kubelet"
-        )
+        await system.spawn(lambda: Kubelet(client, config, runtime, prober, RealMaterials(), *shared), name="kubelet")
         yield Node(client, runtime)
     world.close()
 
@@ -130,3 +138,54 @@ async def test_a_full_disk_takes_the_least_important_pod_and_never_a_critical_on
     assert await node.conditions() == {"Ready", "DiskPressure"}
     await asyncio.sleep(5 * REFRESH_SECONDS)
     assert [*await node.evicted()] == ["important", "other"]
+
+
+async def test_an_evicted_pod_is_a_disruption_and_leaves_nothing_on_the_disk(node: Node) -> None:
+    await node.run(writer=(3000, {}))
+    node.runtime.disk = 100 * MIB
+    await asyncio.sleep(REFRESH_SECONDS)
+    node.runtime.disk = PLENTY
+    await asyncio.sleep(REFRESH_SECONDS)
+    assert await node.runtime.pods() == []
+    status = (await node.client.get(PODS, "writer", "default"))["status"]
+    [disruption] = [one for one in status["conditions"] if one["type"] == "DisruptionTarget"]
+    assert (disruption["reason"], disruption["message"]) == ("TerminationByKubelet", status["message"])
+    assert "terminated" in status["containerStatuses"][0]["state"]
+
+
+async def test_containers_of_ended_pods_go_before_a_pod_is_evicted(node: Node) -> None:
+    await node.run(done=(3000, {"activeDeadlineSeconds": 2}), web=(10, {}))
+    await asyncio.sleep(2 * REFRESH_SECONDS)
+    assert [pod.name for pod in await node.runtime.pods()] == ["done", "web"], "their logs stay while there is room"
+    node.runtime.disk, node.runtime.freed = 100 * MIB, PLENTY
+    await asyncio.sleep(2 * REFRESH_SECONDS)
+    assert [pod.name for pod in await node.runtime.pods()] == ["web"]
+    assert await node.evicted() == {}
+
+
+async def test_low_memory_rejects_only_new_pods_without_requests(node: Node) -> None:
+    node.runtime.memory = 50 * MIB
+    await asyncio.sleep(REFRESH_SECONDS + 1)
+    tolerant = {"tolerations": [{"operator": "Exists"}]}
+    await node.run(plain=(1, {}), sized=(1, requesting("1Mi")), tolerant=(1, tolerant))
+    assert await node.evicted() == {"plain": "Pod was rejected: The node had condition: [MemoryPressure]. "}
+
+
+@pytest.mark.parametrize("node", [{"memory": "1Gi", "evictionHard": {"memory.available": "25%"}}], indirect=True)
+async def test_a_node_that_is_a_part_of_its_machine_runs_out_of_its_own_memory(node: Node) -> None:
+    await node.run(one=(400, {}), two=(300, {}))
+    await asyncio.sleep(REFRESH_SECONDS)
+    assert await node.evicted() == {}
+    node.runtime.used["two"] = 500 * MIB
+    await asyncio.sleep(3 * REFRESH_SECONDS)
+    assert [*await node.evicted()] == ["two"]
+
+
+@pytest.mark.parametrize("node", [{"evictionHard": {"pid.available": "1G"}}], indirect=True)
+async def test_few_process_ids_take_the_pod_of_the_lowest_priority(node: Node) -> None:
+    """No kernel has that many."""
+    await node.run(important=(1, {"priority": 10}), other=(1, {}))
+    await asyncio.sleep(REFRESH_SECONDS)
+    [(name, message)] = (await node.evicted()).items()
+    assert (name, message.partition(".")[0]) == ("other", "The node was low on resource: pids")
+    assert await node.conditions() == {"Ready", "PIDPressure"}

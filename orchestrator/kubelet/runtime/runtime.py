@@ -315,6 +315,8 @@ class Logins(msgspec.Struct, frozen=True):
 
 FindLogins = Callable[[str], Awaitable[Logins]]
 """Finds the credentials for the name of an image."""
+EnsureImage = Callable[[str, str, FindLogins | None], Awaitable[str]]
+"""``Runtime.ensure_image``, or what stands in front of it."""
 
 
 @runtime_checkable

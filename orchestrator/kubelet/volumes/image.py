@@ -12,7 +12,7 @@ from pathlib import Path
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import FindLogins, Runtime, Unpacking
+from orchestrator.kubelet.runtime.runtime import EnsureImage, FindLogins, Runtime, Unpacking
 from orchestrator.kubelet.volumes.removal import Remove
 
 log = Log(name="orchestrator.kubelet")
@@ -21,7 +21,10 @@ log = Log(name="orchestrator.kubelet")
 class ImageVolumes:
     """One per node. ``folder`` holds the unpacked images, ``volumes`` the volumes of all pods."""
 
-    def __init__(self, runtime: Runtime, folder: Path, volumes: Path, remove: Remove) -> None:
+    def __init__(
+        self, runtime: Runtime, folder: Path, volumes: Path, remove: Remove, ensure: EnsureImage | None = None
+    ) -> None:
+        self._ensure = ensure
         self._runtime = runtime
         self._folder = folder
         self._volumes = volumes
@@ -34,7 +37,8 @@ class ImageVolumes:
             return
         if not isinstance(self._runtime, Unpacking):
             raise RuntimeFailure("FailedMount", f"the {self._runtime.name} runtime has no image volumes")
-        image = await self._runtime.ensure_image(source["reference"], source.get("pullPolicy") or "Always", logins)
+        ensure = self._ensure or self._runtime.ensure_image
+        image = await ensure(source["reference"], source.get("pullPolicy") or "Always", logins)
         async with self._turn:
             files = self._folder / image.removeprefix("sha256:")
             if not files.exists():

@@ -48,6 +48,14 @@ def sandbox_image(info: Mapping[str, str]) -> str:
         return ""
 
 
+def image_folder(info: Mapping[str, str]) -> str:
+    """Where images are kept, by the verbose status of containerd; else the usual place of CRI-O."""
+    try:
+        return str(json.loads(info["config"])["containerdRootDir"])
+    except (KeyError, TypeError, ValueError):
+        return "/var/lib/containers/storage"
+
+
 def manages_groups(info: Mapping[str, str]) -> bool:
     """Whether containerd manages control groups itself, and not through systemd, by its verbose status."""
     try:

@@ -77,10 +77,10 @@ async def find(client: Client, image: str) -> api.FoundImage:
 
 
 async def listed(client: Client) -> list[Image]:
-    """The images that have a name, shortened as Docker shows it."""
+    """The images with their tags, or else their digests, shortened as Docker shows them."""
     found = (await client.call("ListImages", api.Empty(), api.FoundImages, reason="ListFailed")).images
-    images = [Image(one.id, sorted(map(short_name, one.repo_tags)), one.size) for one in found if one.repo_tags]
-    return sorted(images, key=lambda image: image.names)
+    images = [Image(one.id, sorted(map(short_name, one.repo_tags or one.repo_digests)), one.size) for one in found]
+    return sorted((image for image in images if image.names), key=lambda image: image.names)
 
 
 def short_name(name: str) -> str:

@@ -91,6 +91,7 @@ class CriRuntime:
         self._ipv6 = ipv6
         self._version = ""
         self._sandbox_image = ""
+        self.image_folder = ""
         self._importing = asyncio.Lock()
         self._limits_pods = False
         self._opened: tuple[Client, View] | None = None
@@ -134,6 +135,7 @@ class CriRuntime:
     async def _prepare(self, status: api.Status) -> None:
         """Provide the network of pods and the image of sandboxes if the runtime has none."""
         self._sandbox_image = containerd.sandbox_image(status.info)
+        self.image_folder = containerd.image_folder(status.info)
         await self._ensure_sandbox_image()
         self.problem = problem_of(status)
         folders = network.folders_of(status.info)

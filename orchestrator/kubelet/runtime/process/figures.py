@@ -78,6 +78,15 @@ def machine_usage(folder: Path) -> MachineUsage | None:
     )
 
 
+def process_ids() -> tuple[int, int] | None:
+    """How many ids for processes and threads are free, and how many there are. None if the system does not tell."""
+    try:
+        limit = min(int(_text(f"/proc/sys/kernel/{name}")) for name in ("pid_max", "threads-max"))
+        return max(limit - int(_text("/proc/loadavg").split()[3].partition("/")[2]), 0), limit
+    except (IndexError, ValueError):
+        return None
+
+
 def disk_usage(folder: Path) -> Disk:
     found = os.statvfs(folder)
     size = found.f_frsize

@@ -1,0 +1,32 @@
+"""What the section ``kubelet`` of the configuration gives a node. Clusters without it import nothing for it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from orchestrator.daemon.config import ClusterConfig
+from orchestrator.kubelet.node import NodeConfig
+from orchestrator.kubelet.settings import USUAL, NodeSettings
+
+if TYPE_CHECKING:
+    from orchestrator.kubelet.static.manifests import Manifests
+
+
+def node_settings(config: ClusterConfig, name: str = "") -> NodeSettings:
+    """The settings of one node; without a name, those for all. Raises ``ConfigError``."""
+    if not config.kubelet:
+        return USUAL
+    from orchestrator.daemon.kubelet_settings import settings_of
+
+    return settings_of(config.kubelet, name)
+
+
+def manifests_of(config: NodeConfig) -> Manifests | None:
+    """The files of the node's static pods; None if it has no place for them."""
+    if not config.settings.static_pod_path:
+        return None
+    from orchestrator.apiserver.nodes.references import first_reference
+    from orchestrator.kubelet.static.manifests import Manifests
+
+    return Manifests(Path(config.settings.static_pod_path), config.name, first_reference)

@@ -1,0 +1,156 @@
+"""Deletes unused images, the least recently used first, by the rules of ``pkg/kubelet/images``.
+
+Unlike Kubernetes' kubelet it does not own the runtime, so it notes which images it pulls and leaves all others alone.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable
+from typing import Protocol
+
+from actors import Clock
+from actors.log import Log
+from orchestrator.client.node_images import Image
+from orchestrator.client.node_usage import Disk
+from orchestrator.kubelet.garbage.pulled import Pulled, PulledImages
+from orchestrator.kubelet.images import ImageStore
+from orchestrator.kubelet.record import Record
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import FindLogins, Logins
+from orchestrator.kubelet.settings import ImagePolicy
+
+RECENT_SECONDS = 30.0
+"""An image that was used this recently stays: its container may be about to be created."""
+
+log = Log(name="orchestrator.kubelet")
+
+
+class Store(ImageStore, Protocol):
+    async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str: ...
+
+
+class ImageCollector:
+    """One per node. ``disk`` measures the file system of the images; it returns None if that is on another machine.
+
+    Methods may raise ``RuntimeFailure``.
+    """
+
+    def __init__(
+        self,
+        node: str,
+        store: Store,
+        pulled: PulledImages,
+        *,
+        policy: ImagePolicy,
+        disk: Callable[[], Awaitable[Disk | None]],
+        clock: Clock,
+    ) -> None:
+        self._node = node
+        self._store = store
+        self._policy = policy
+        self._clock = clock
+        self.pulled = pulled
+        self.disk = disk
+
+    async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
+        """As the runtime's method, which asks for credentials only before a pull."""
+        before: dict[str, Image] | None = None
+
+        async def look_and_find(name: str) -> Logins:
+            nonlocal before
+            if before is None:
+                before = await self._listed()
+            return Logins() if logins is None else await logins(name)
+
+        image_id = await self._store.ensure_image(image, policy, look_and_find)
+        if before is not None:
+            await self._note_pull(image_id, before.get(image_id))
+        if (entry := self.pulled.entries.get(image_id)) is not None:
+            entry.used_at = self._clock.time()
+        return image_id
+
+    async def _note_pull(self, image_id: str, before: Image | None) -> None:
+        entries = self.pulled.entries
+        if before is not None and image_id not in entries:
+            return
+        store, after, now = await self._store.image_store(), (await self._listed()).get(image_id), self._clock.time()
+        names = set(after.names if after else ()) - set(before.names if before else ())
+        if before is None:
+            entries[image_id] = Pulled(store, names, now, now)
+        elif image_id in entries:
+            entries[image_id].names |= names
+        self.pulled.save()
+
+    async def _listed(self) -> dict[str, Image]:
+        return {image.id: image for image in await self._store.images()}
+
+    def note_use(self, records: Iterable[Record]) -> None:
+        """Tell the other nodes which images the containers of this one have, running or not."""
+        if not self.pulled.entries:
+            return
+        seen = (one for record in records for one in record.observed.containers.values())
+        used = self.pulled.used[self._node] = {one.image_id for one in seen}
+        for image_id in used & self.pulled.entries.keys():
+            self.pulled.entries[image_id].used_at = self._clock.time()
+
+    async def collect(self) -> None:
+        """Delete images that are beyond the maximum age, then others if the disk is fuller than the policy allows."""
+        if not self.pulled.entries:
+            return
+        policy = self._policy
+        async with self.pulled.deleting:
+            left = []
+            for image, entry in await self._candidates():
+                if not 0 < policy.max_age_seconds < self._clock.time() - entry.used_at:
+                    left.append((image, entry))
+                else:
+                    await self._delete(image, entry)
+            if left and policy.high_percent < 100 and await self._full_percent() >= policy.high_percent:
+                # Images share layers, so their sizes do not tell what a deletion frees.
+                while left and await self._full_percent() > policy.low_percent:
+                    await self._delete(*left.pop(0))
+            self.pulled.save()
+
+    async def delete_unused(self, records: Iterable[Record]) -> bool:
+        """Delete all that may be deleted, because pods would be evicted otherwise. Returns whether there were any."""
+        if not self.pulled.entries:
+            return False
+        self.note_use(records)
+        async with self.pulled.deleting:
+            deleted = [await self._delete(image, entry) for image, entry in await self._candidates()]
+            self.pulled.save()
+        return any(deleted)
+
+    async def _full_percent(self) -> float:
+        disk = await self.disk()
+        return 100 - 100 * disk.available_bytes / disk.capacity_bytes if disk and disk.capacity_bytes else -1.0
+
+    async def _candidates(self) -> list[tuple[Image, Pulled]]:
+        """The cluster's own images, the least recently used first. Those that are gone or adopted are forgotten."""
+        entries = dict(self.pulled.entries)  # A later pull may be missing in the list.
+        store, listed = await self._store.image_store(), await self._listed()
+        found = []
+        for image_id, entry in entries.items():
+            if entry.store != store or self.pulled.entries.get(image_id) is not entry:
+                continue
+            if image_id in listed and entry.owns(listed[image_id]):
+                found.append((listed[image_id], entry))
+            else:
+                del self.pulled.entries[image_id]
+        return sorted(found, key=lambda pair: (pair[1].used_at, pair[1].pulled_at))
+
+    async def _delete(self, image: Image, entry: Pulled) -> bool:
+        """False if the image is too young or in use. The runtime refuses one that a foreign container has."""
+        now = self._clock.time()
+        if now - entry.pulled_at < self._policy.min_age_seconds or now - entry.used_at < RECENT_SECONDS:
+            return False
+        if self.pulled.entries.get(image.id) is not entry or any(image.id in one for one in self.pulled.used.values()):
+            return False
+        try:
+            for name in image.names:
+                await self._store.remove_image(name)
+        except RuntimeFailure as failure:
+            log.info("an image stays", image=image.names[0], reason=failure.message)
+            return False
+        log.info("unused image deleted", image=image.names[0], bytes=image.size_bytes)
+        return True

@@ -1,0 +1,73 @@
+"""The record of the images that a cluster has pulled. Only these may be deleted: the runtime has its user's too."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+from functools import cached_property
+from pathlib import Path
+
+import msgspec
+
+from actors.log import Log
+from orchestrator.client.node_images import Image
+from orchestrator.kubelet.runtime.docker.mirrors import full_name
+
+log = Log(name="orchestrator.kubelet")
+
+
+class Pulled(msgspec.Struct):
+    """An image that ``store`` did not have before a pull. ``names`` came with pulls. Times are in Unix seconds."""
+
+    store: str
+    names: set[str]
+    pulled_at: float
+    used_at: float
+
+    def owns(self, image: Image) -> bool:
+        """False if somebody else has given the image a name. One that loses its tag is listed by its digest."""
+        repositories = {_repository(name) for name in self.names}
+        return all(name in self.names or ("@" in name and _repository(name) in repositories) for name in image.names)
+
+
+class PulledImages:
+    """All nodes of a process share it, as they share their runtime's images. The file is read when it is needed."""
+
+    def __init__(self, file: Path) -> None:
+        self._file = file
+        self.used: dict[str, set[str]] = {}
+        """By the name of each node: the ids of the images of its containers."""
+        self.deleting = asyncio.Lock()
+
+    @cached_property
+    def entries(self) -> dict[str, Pulled]:
+        """By the id of the image."""
+        try:
+            return msgspec.json.decode(self._file.read_bytes(), type=dict[str, Pulled])
+        except FileNotFoundError:
+            return {}
+        except (OSError, msgspec.DecodeError) as failure:
+            log.warning("images that were pulled before will stay", file=str(self._file), reason=str(failure))
+            return {}
+
+    def disown(self, names: Iterable[str]) -> None:
+        """Keep the images with these names or ids for good."""
+        kept = {full_name(name) for name in names}
+        for image_id, entry in list(self.entries.items()):
+            if not kept.isdisjoint(map(full_name, (image_id, *entry.names))):
+                del self.entries[image_id]
+                self.save()
+
+    def save(self) -> None:
+        """A full disk is no error: it is the time to delete images."""
+        draft = self._file.with_suffix(".tmp")
+        try:
+            draft.write_bytes(msgspec.json.encode(self.entries))
+            draft.replace(self._file)
+        except OSError as failure:
+            log.warning("the list of pulled images was not saved", file=str(self._file), reason=str(failure))
+
+
+def _repository(name: str) -> str:
+    path, slash, last = name.partition("@")[0].rpartition("/")
+    return f"{path}{slash}{last.partition(':')[0]}"

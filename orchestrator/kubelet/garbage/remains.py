@@ -1,0 +1,38 @@
+"""Removes the containers, logs and local volumes of pods that have ended and stay in the API."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from actors.log import Log
+from orchestrator.kubelet.materials import Materials
+from orchestrator.kubelet.phase import is_terminal
+from orchestrator.kubelet.record import Record
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import Runtime
+
+log = Log(name="orchestrator.kubelet")
+
+
+async def remove_remains(records: Iterable[Record], runtime: Runtime, materials: Materials) -> bool:
+    """Returns whether one of these pods had any.
+
+    Only a pod whose last status is stored loses them. That of a static pod never is: without its containers, the next
+    kubelet would run it again.
+    """
+    removed = False
+    for record in records:
+        observed = record.observed
+        if record.static or record.working or record.finished or observed.alive() or not is_terminal(record.pod()):
+            continue
+        if not observed.containers and observed.sandbox is None:
+            continue
+        try:
+            await runtime.remove_pod(record.uid)
+            await materials.forget(record.uid)
+        except RuntimeFailure as failure:
+            log.warning("what an ended pod left was not removed", pod=record.title, reason=failure.message)
+        else:
+            observed.see(None)
+            removed = True
+    return removed

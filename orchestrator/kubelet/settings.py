@@ -1,0 +1,66 @@
+"""What the owner of a node decides about it. ``daemon.kubelet_settings`` reads it from the configuration file."""
+
+from __future__ import annotations
+
+import msgspec
+
+from orchestrator.apimachinery.encoded import Object
+
+MAX_PODS = 110
+CRITICAL_PRIORITY = 2_000_000_000
+"""Pods of this priority keep the node working: they are always admitted, never evicted, and stopped last."""
+
+
+class Threshold(msgspec.Struct, frozen=True):
+    """The least that must stay available of a resource: an amount, or a percentage of its capacity."""
+
+    amount: int = 0
+    percent: float = 0.0
+
+    def of(self, capacity: int) -> int:
+        return self.amount or int(capacity * self.percent / 100)
+
+
+MEMORY_AVAILABLE, DISK_AVAILABLE, PIDS_AVAILABLE = "memory.available", "nodefs.available", "pid.available"
+EVICTION_HARD = {MEMORY_AVAILABLE: Threshold(100 * 1024**2), DISK_AVAILABLE: Threshold(1024**3)}
+"""Kubernetes begins at a tenth of the disk, which is much on the disk of a developer."""
+
+Stage = tuple[int, float]
+"""A step of a node's shutdown: the lowest priority of its pods, and the seconds that they get."""
+
+
+class ImagePolicy(msgspec.Struct, frozen=True):
+    """Once the disk of images is ``high_percent`` full, unused ones are deleted until it is ``low_percent`` full."""
+
+    high_percent: int = 85
+    low_percent: int = 80
+    min_age_seconds: float = 120.0
+    """Counted from the pull."""
+    max_age_seconds: float = 0.0
+    """Counted from the last use. 0: images stay while there is room."""
+
+
+class NodeSettings(msgspec.Struct, frozen=True):
+    """A size of 0 is that of the machine. The ``reserved`` amounts are not available to pods."""
+
+    labels: dict[str, str] = {}
+    taints: tuple[Object, ...] = ()
+    cpu_millis: int = 0
+    memory_bytes: int = 0
+    max_pods: int = MAX_PODS
+    reserved_cpu_millis: int = 0
+    reserved_memory_bytes: int = 0
+    reserved_storage_bytes: int = 0
+    eviction_hard: dict[str, Threshold] = msgspec.field(default_factory=EVICTION_HARD.copy)
+    """By the names of Kubernetes' eviction signals."""
+    pressure_transition_seconds: float = 300.0
+    """How long a condition of the Node outlives its cause, so that evicted pods do not come back at once."""
+    unsafe_sysctls: tuple[str, ...] = ()
+    """Names, or prefixes that end in ``*``."""
+    static_pod_path: str = ""
+    images: ImagePolicy = ImagePolicy()
+    shutdown: tuple[Stage, ...] = ()
+    """Lowest priority first. Empty: the node does not look for a shutdown of its machine."""
+
+
+USUAL = NodeSettings()

@@ -1,0 +1,168 @@
+"""Which images are deleted, and when."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from actors import LoopClock, System
+from orchestrator.client.client import Client
+from orchestrator.client.fake import FakeApi
+from orchestrator.client.kinds import PODS
+from orchestrator.client.mailbox import MailboxTransport
+from orchestrator.client.node_images import Image
+from orchestrator.client.node_usage import Disk, MachineUsage
+from orchestrator.client.protocol import Identity
+from orchestrator.client.recorder import Recorder
+from orchestrator.kubelet.garbage.collector import ImageCollector
+from orchestrator.kubelet.garbage.pulled import PulledImages
+from orchestrator.kubelet.heartbeats import Heartbeats
+from orchestrator.kubelet.kubelet import Kubelet
+from orchestrator.kubelet.node import NodeConfig
+from orchestrator.kubelet.prober import SimulatedProber
+from orchestrator.kubelet.record import Record
+from orchestrator.kubelet.registrations import Registrations
+from orchestrator.kubelet.runtime.behaviour import Behaviours
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import FindLogins, Logins
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.settings import ImagePolicy
+from tests.kubelet.pods import container, manifest
+from tests.kubelet.test_pressure import RealMaterials
+
+GIB = 1024**3
+USUAL = ImagePolicy()
+
+
+class Engine(SimulatedRuntime):
+    """Its disk has 100 GiB, of which each image takes 4. The id of an image is its name without the tag."""
+
+    def __init__(self, world: SimulatedWorld) -> None:
+        super().__init__(world)
+        self.names: dict[str, list[str]] = {}
+        self.other_gib = 0.0
+        self.busy = ""
+
+    async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
+        names = self.names.get(image_id := image.partition(":")[0], [])
+        if logins is not None and (image not in names or policy == "Always"):
+            await logins(image)
+        self.names[image_id] = sorted({*names, image})
+        return image_id
+
+    async def image_store(self) -> str:
+        return "engine"
+
+    async def images(self) -> list[Image]:
+        return [Image(image_id, [*names]) for image_id, names in self.names.items()]
+
+    async def remove_image(self, name: str) -> None:
+        if name == self.busy:
+            raise RuntimeFailure("RemoveFailed", "a container uses it")
+        left = {image_id: [one for one in names if one != name] for image_id, names in self.names.items()}
+        self.names = {image_id: names for image_id, names in left.items() if names}
+
+    async def disk(self) -> Disk:
+        return Disk(100 * GIB, int((100 - self.other_gib - 4 * len(self.names)) * GIB), 0, 0, 0)
+
+    async def machine_usage(self) -> MachineUsage:
+        return MachineUsage(0, 0, disk=await self.disk())
+
+
+@pytest.fixture
+async def engine() -> AsyncIterator[Engine]:
+    world = SimulatedWorld(LoopClock(), random.Random(1), Behaviours(()))
+    yield Engine(world)
+    world.close()
+
+
+def collector(engine: Engine, folder: Path, policy: ImagePolicy = USUAL) -> ImageCollector:
+    pulled = PulledImages(folder / "pulled.json")
+    return ImageCollector("node-1", engine, pulled, policy=policy, disk=engine.disk, clock=LoopClock())
+
+
+async def use(images: ImageCollector, *names: str, policy: str = "IfNotPresent") -> None:
+    for name in names:
+        await images.ensure_image(name, policy)
+        await asyncio.sleep(200)
+
+
+async def test_the_least_recently_used_go_from_the_high_threshold_to_the_low(engine: Engine, tmp_path: Path) -> None:
+    images = collector(engine, tmp_path)
+    await use(images, "a:1", "b:1", "c:1", "d:1", "a:1")
+    engine.other_gib = 68
+    await images.collect()
+    assert len(engine.names) == 4
+    engine.other_gib = 70
+    await collector(engine, tmp_path).collect()  # of the next daemon
+    assert sorted(engine.names) == ["a", "d"]
+
+
+async def test_only_what_the_cluster_has_pulled_is_deleted(engine: Engine, tmp_path: Path) -> None:
+    images = collector(engine, tmp_path)
+    engine.names = {"present": ["present:1"], "renewed": ["renewed:1"], "renamed": ["renamed:mine"]}
+    await use(images, "present:1", "renamed:1", "tagged:1", "loaded:1", "own:1", "own:2", "untagged:1")
+    await use(images, "renewed:1", policy="Always")
+    engine.names["tagged"].append("mine:1")
+    engine.names["untagged"] = ["untagged@sha256:1"]
+    images.pulled.disown(["docker.io/library/loaded:1"])
+    assert await images.delete_unused([])
+    assert sorted(engine.names) == ["loaded", "present", "renamed", "renewed", "tagged"]
+    assert engine.names["tagged"] == ["tagged:1", "mine:1"]
+
+
+async def test_young_images_and_those_in_use_stay(engine: Engine, tmp_path: Path) -> None:
+    images = collector(engine, tmp_path)
+    await use(images, "foreign-container:1", "other-node:1", "unused:1")
+    engine.busy, images.pulled.used["node-2"] = "foreign-container:1", {"other-node"}
+    await images.ensure_image("young:1", "Always")
+    await asyncio.sleep(100)
+    await images.delete_unused([])
+    assert sorted(engine.names) == ["foreign-container", "other-node", "young"]
+
+
+async def test_the_maximum_age_counts_from_the_last_use(engine: Engine, tmp_path: Path) -> None:
+    images = collector(engine, tmp_path, ImagePolicy(max_age_seconds=300))
+    await use(images, "a:1", "b:1", "a:1")
+    await images.collect()
+    assert [*engine.names] == ["a"]
+
+
+async def test_a_damaged_record_makes_all_images_foreign(engine: Engine, tmp_path: Path) -> None:
+    await use(collector(engine, tmp_path), "a:1")
+    (tmp_path / "pulled.json").write_text("{")
+    assert not await collector(engine, tmp_path).delete_unused([])
+
+
+class PullingMaterials(RealMaterials):
+    def logins(self, record: Record) -> FindLogins:
+        async def none(image: str) -> Logins:
+            return Logins()
+
+        return none
+
+
+@pytest.mark.parametrize(("high", "other_gib"), [(85, 80), (100, 91.5)], ids=["threshold", "disk-pressure"])
+async def test_a_kubelet_deletes_the_image_of_a_deleted_pod_and_evicts_nobody(
+    engine: Engine, tmp_path: Path, high: int, other_gib: float
+) -> None:
+    images = collector(engine, tmp_path, ImagePolicy(high_percent=high))
+    async with System(seed=1) as system:
+        client = Client(MailboxTransport(await system.spawn(FakeApi, name="api"), Identity("system:node:node-1")))
+        parts = (client, NodeConfig("node-1"), engine, SimulatedProber(engine), PullingMaterials())
+        await system.spawn(
+            lambda: Kubelet(*parts, Recorder(None), Registrations(), Heartbeats(LoopClock()), images=images)
+        )
+        for name in ("kept", "gone"):
+            await client.create(PODS, manifest(container(image=f"{name}:1"), name=name, uid=name))
+        await asyncio.sleep(130)
+        await client.delete(PODS, "gone", "default")
+        await asyncio.sleep(60)
+        engine.other_gib = other_gib
+        await asyncio.sleep(80)
+        assert [*engine.names] == ["kept"]
+        assert (await client.get(PODS, "kept", "default"))["status"]["phase"] == "Running"

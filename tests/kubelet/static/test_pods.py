@@ -1,0 +1,132 @@
+"""Static pods and their mirror pods, with the real API server and simulated containers."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from orchestrator.client.kinds import EVENTS, NAMESPACES, NODES, PODS
+from orchestrator.client.node_usage import PodStats
+from orchestrator.composition.cluster import Cluster
+from orchestrator.daemon.config import ClusterConfig
+from orchestrator.kubelet.runtime.runtime import State
+from tests.kubelet.static.test_manifests import WEB
+
+pytestmark = pytest.mark.slow
+NAME = "web-node-1"
+MIRROR = "kubernetes.io/config.mirror"
+
+
+@pytest.fixture
+async def cluster(tmp_path: Path) -> AsyncIterator[Cluster]:
+    (tmp_path / "web.yaml").write_text(WEB)
+    behaviours = [{"image": "web:*", "stopSeconds": 10}, {"image": "once", "runSeconds": 5}]
+    config = ClusterConfig(runtime="simulated", behaviours=behaviours, kubelet={"staticPodPath": str(tmp_path)})
+    async with Cluster(config, seed=1) as cluster:
+        await asyncio.sleep(3)
+        yield cluster
+    cluster.node_factory.world.close()
+
+
+async def mirror(cluster: Cluster, after: float = 0.0) -> dict[str, Any]:
+    await asyncio.sleep(after)
+    return await cluster.client.get(PODS, NAME, "default")
+
+
+def running(cluster: Cluster) -> list[tuple[str, str]]:
+    """The id and the image of each container that runs."""
+    pods = cluster.node_factory.simulated["node-1"].held()
+    return [(one.id, one.image) for pod in pods for one in pod.containers if one.state is State.RUNNING]
+
+
+async def test_a_static_pod_has_a_mirror_that_its_node_owns(cluster: Cluster) -> None:
+    pod, node = await mirror(cluster), await cluster.client.get(NODES, "node-1")
+    annotations, [owner] = pod["metadata"]["annotations"], pod["metadata"]["ownerReferences"]
+    assert {name.rpartition(".")[2] for name in annotations} == {"hash", "mirror", "seen", "source"}
+    assert annotations[MIRROR] == annotations["kubernetes.io/config.hash"]
+    assert (owner["kind"], owner["uid"], owner["controller"]) == ("Node", node["metadata"]["uid"], True)
+    assert {"type": "Ready", "status": "True"}.items() <= pod["status"]["conditions"][2].items()
+    assert running(cluster) == [(f"{annotations[MIRROR]}.app.0", "web:1")]
+    assert await mirror(cluster, after=60) == pod, "nothing is written at rest"
+
+
+async def test_clients_find_it_by_the_uid_of_its_mirror(cluster: Cluster) -> None:
+    uid = (await mirror(cluster))["metadata"]["uid"]
+    assert [pod.uid for pod in await cluster.system.ref("nodes/node-1").ask(PodStats(uid=uid))] == [uid]
+
+
+@pytest.mark.parametrize("grace", [None, 0])
+async def test_a_deleted_mirror_comes_back_and_the_pod_goes_on(cluster: Cluster, grace: int | None) -> None:
+    before, containers = await mirror(cluster), running(cluster)
+    await cluster.client.delete(PODS, NAME, "default", grace_seconds=grace)
+    after = await mirror(cluster, after=1)
+    assert after["metadata"]["uid"] != before["metadata"]["uid"]
+    assert after["status"]["phase"] == "Running"
+    await asyncio.sleep(40)
+    assert running(cluster) == containers
+
+
+async def test_a_changed_manifest_starts_once_the_old_pod_has_ended(cluster: Cluster, tmp_path: Path) -> None:
+    before = running(cluster)
+    (tmp_path / "web.yaml").write_text(WEB.replace("web:1", "web:2"))
+    await asyncio.sleep(9)
+    assert running(cluster) == before
+    assert (await mirror(cluster, after=4))["status"]["containerStatuses"][0]["image"] == "web:2"
+    assert [image for _, image in running(cluster)] == ["web:2"]
+
+
+async def test_pod_and_mirror_go_with_the_file(cluster: Cluster, tmp_path: Path) -> None:
+    (tmp_path / "web.yaml").unlink()
+    await asyncio.sleep(14)
+    assert cluster.node_factory.simulated["node-1"].held() == []
+    assert (await cluster.client.list(PODS)).items == []
+
+
+async def test_a_restarted_kubelet_keeps_pod_and_mirror(cluster: Cluster) -> None:
+    before, containers = await mirror(cluster), running(cluster)
+    assert cluster.system.kill("nodes/node-1")
+    assert await mirror(cluster, after=20) == before
+    assert running(cluster) == containers
+
+
+async def test_a_manifest_that_changed_while_no_kubelet_ran_replaces_its_pod(cluster: Cluster, tmp_path: Path) -> None:
+    (tmp_path / "web.yaml").write_text(WEB.replace("web:1", "web:2"))
+    assert cluster.system.kill("nodes/node-1")
+    assert (await mirror(cluster, after=5))["spec"]["containers"][0]["image"] == "web:2"
+    assert [image for _, image in running(cluster)] == ["web:2"]
+
+
+async def test_a_pod_that_has_ended_runs_again_only_after_a_reboot(cluster: Cluster, tmp_path: Path) -> None:
+    (tmp_path / "web.yaml").write_text(f"{WEB.replace('web:1', 'once')}  restartPolicy: Never")
+    ended = await mirror(cluster, after=20)
+    assert ended["status"]["phase"] == "Succeeded"
+    assert cluster.system.kill("nodes/node-1")
+    assert await mirror(cluster, after=3) == ended
+    await cluster.node_factory.simulated["node-1"].remove_pod(ended["metadata"]["annotations"][MIRROR])
+    assert cluster.system.kill("nodes/node-1")
+    assert (await mirror(cluster, after=4))["status"]["phase"] == "Running"
+
+
+async def test_a_pod_runs_while_its_mirror_is_refused(cluster: Cluster, tmp_path: Path) -> None:
+    (tmp_path / "late.yaml").write_text(WEB.replace("name: web", "name: web\n  namespace: late"))
+    (tmp_path / "broken.yaml").write_text("kind: Pod")
+    await asyncio.sleep(5)
+    assert len(running(cluster)) == 2
+    warnings = [one for one in (await cluster.client.list(EVENTS)).objects() if one["type"] == "Warning"]
+    assert sorted(one["reason"] for one in warnings) == ["FailedMirrorPod", "InvalidStaticPod"]
+    await cluster.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "late"}})
+    await asyncio.sleep(5)
+    assert (await cluster.client.get(PODS, NAME, "late"))["status"]["phase"] == "Running"
+
+
+async def test_a_node_without_manifests_deletes_a_mirror_and_does_not_run_it() -> None:
+    async with Cluster(ClusterConfig(runtime="simulated"), seed=1) as cluster:
+        spec = {"nodeName": "node-1", "containers": [{"name": "app", "image": "web:1"}]}
+        metadata = {"name": NAME, "namespace": "default", "annotations": {MIRROR: "abc"}}
+        await cluster.client.create(PODS, {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
+        await asyncio.sleep(3)
+        assert (running(cluster), (await cluster.client.list(PODS)).items) == ([], [])

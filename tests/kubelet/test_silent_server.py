@@ -1,0 +1,69 @@
+"""A node whose requests get no answer until their timeout, as behind a cut cable."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+
+import pytest
+
+from actors import LoopClock, System
+from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
+from orchestrator.client.fake import FakeApi
+from orchestrator.client.kinds import PODS
+from orchestrator.client.mailbox import MailboxTransport
+from orchestrator.client.protocol import Identity, Request, Response
+from orchestrator.client.recorder import Recorder
+from orchestrator.kubelet.heartbeats import Heartbeats
+from orchestrator.kubelet.kubelet import Kubelet
+from orchestrator.kubelet.materials import BareMaterials
+from orchestrator.kubelet.messages import Describe
+from orchestrator.kubelet.node import NodeConfig
+from orchestrator.kubelet.prober import SimulatedProber
+from orchestrator.kubelet.registrations import Registrations
+from orchestrator.kubelet.runtime.behaviour import Behaviours
+from orchestrator.kubelet.runtime.simulated import SimulatedWorld
+from orchestrator.store.protocol import Refusal
+from tests.kubelet.pods import manifest
+from tests.kubelet.test_slow_runtime import SlowRuntime
+
+TIMEOUT_SECONDS = 15.0
+
+
+class Cable(MailboxTransport):
+    cut = False
+
+    @property
+    def may_fall_silent(self) -> bool:
+        return True
+
+    async def request(self, request: Request) -> Response:
+        if self.cut:
+            await asyncio.sleep(TIMEOUT_SECONDS)
+            raise TransportError("request", "no answer")
+        return await super().request(request)
+
+
+@pytest.mark.parametrize("registered", [False, True])
+async def test_the_kubelet_goes_on_working_and_finds_its_server_again(registered: bool) -> None:
+    world = SimulatedWorld(LoopClock(), random.Random(1), Behaviours(()))
+    runtime, api = SlowRuntime(world), FakeApi()
+    async with System(seed=1) as system:
+        cable = Cable(await system.spawn(lambda: api, name="api"), Identity("system:node:node-1"))
+        cable.cut = not registered
+        parts = (Client(cable), NodeConfig("node-1"), runtime, SimulatedProber(runtime), BareMaterials())
+        shared = (Recorder(None), Registrations(), Heartbeats(LoopClock()))
+        kubelet = await system.spawn(lambda: Kubelet(*parts, *shared))
+        await asyncio.sleep(1)
+        cable.cut = True
+        await asyncio.sleep(30)
+        api.end_watches(Refusal.COMPACTED)
+        for _ in range(60):
+            await kubelet.ask(Describe(), 0.1)
+            await asyncio.sleep(7)
+        cable.cut = False
+        await Client(cable).create(PODS, manifest())
+        await asyncio.sleep(30)
+        assert (await Client(cable).get(PODS, "web", "default"))["status"]["phase"] == "Running"
+    world.close()
