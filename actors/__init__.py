@@ -12,7 +12,8 @@ The library is independent of ``orchestrator``, which is built on it. The number
   functions of ``native.c``).
 - Life cycle: ``supervision`` (child specs and strategies as data), ``overseer`` (creates instances), ``lifecycle``
   (starts and stops them), ``keeper`` (restarts them), ``keyed`` (an actor for each key), ``exit`` (why they ended),
-  ``links``, ``owned`` (their tasks), ``timer``, ``clock``.
+  ``links``, ``owned`` (their tasks), ``abandon`` (work that nobody waits for), ``timer``, ``clock``, ``drain``
+  (finishes work before a stop), ``shutdown`` (the end of a system), ``signals`` (SIGTERM).
 - Other processes and machines: ``remoting``. State that outlives the process: ``durable``.
 - Observability: ``log``, ``statistics``, ``metrics`` (Prometheus), ``spans`` (OpenTelemetry), ``watchdog`` (blocked
   event loop).

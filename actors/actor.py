@@ -44,6 +44,10 @@ class Actor:
         if exit.reason == INTENSITY:
             raise Escalated(child.path, exit.error)
 
+    def _has_work(self) -> bool:
+        """Whether a drain has to wait for work that the actor keeps outside its mailbox."""
+        return False
+
     def _overrides(self, hook: str) -> bool:
         """Whether the subclass defines ``hook``, which is skipped otherwise."""
         return getattr(type(self), hook) is not getattr(Actor, hook)

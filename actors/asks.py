@@ -7,6 +7,7 @@ share one timer.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from itertools import takewhile
 from typing import Any
 
@@ -49,7 +50,10 @@ class Asks:
         self._loop = loop
         self._deadlines: dict[float, Deadlines] = {}
         self._last = 0
+        self._most_shared = MAX_SHARED_TIMERS
         self.waiting: dict[int, asyncio.Future[Answer]] = {}
+        self.withdraw: Callable[[int], object] = lambda correlation: None
+        """Called for an ask that is given up before its answer, to tell the node to which it was sent."""
 
     def open(self, seconds: float, trace: Trace | None, slot: Any = None) -> OpenAsk:
         """Reserve a reply slot: a new future, or ``slot`` for an ask from another node."""
@@ -70,6 +74,7 @@ class Asks:
         correlation, _, _, deadlines = ask
         if correlation in self.waiting:
             del self.waiting[correlation]
+            self.withdraw(correlation)
         deadlines.by_ask.pop(correlation, None)
         if not deadlines.shared and not deadlines.by_ask and deadlines.timer is not None:
             deadlines.timer.cancel()
@@ -87,9 +92,10 @@ class Asks:
             if deadlines.timer is not None:
                 deadlines.timer.cancel()
         self._deadlines.clear()
+        self._most_shared = 0  # A shared timer of a later ask would outlive it.
 
     def _new_deadlines(self, seconds: float) -> Deadlines:
-        deadlines = Deadlines(seconds, len(self._deadlines) < MAX_SHARED_TIMERS)
+        deadlines = Deadlines(seconds, len(self._deadlines) < self._most_shared)
         if deadlines.shared:
             self._deadlines[seconds] = deadlines
         return deadlines

@@ -54,6 +54,13 @@ class Watcher(Protocol):
     def hear(self, down: Down) -> None: ...
 
 
+class IdleTimer(Protocol):
+    """Measures how long an actor has been idle: ``timer.Silence``."""
+
+    def touch(self) -> None: ...
+    def cancel(self) -> None: ...
+
+
 class Instance(Protocol):
     """What the modules below ``actor`` call of an ``Actor``."""
 
@@ -162,9 +169,9 @@ class Cell:
         self.routes: Routes  # of the messages that the instance accepts
         self.keeper: Children | None = None
         self.links: dict[Linked, None] | None = None
-        self.tasks: dict[asyncio.Future[Any], None] | None = None
+        self.tasks: dict[asyncio.Future[Any], bool] | None = None  # with whether a drain waits for it
         self.timers: dict[Handle, None] | None = None
-        self.silence: Handle | None = None
+        self.silence: IdleTimer | None = None
         self.source: random.Random | None = None
         self.stash: deque[Frame] | None = None
         self.envelopes = NO_ENVELOPES  # by type, of the messages that the actor sends
@@ -349,7 +356,7 @@ class Cell:
     def end_reply(self) -> None:
         """A ``later`` reply was sent or given up."""
         if self.silence is not None:
-            self.last_active = self.system.clock.monotonic()
+            self.silence.touch()
         self._continue(1)
 
     def pause(self, until: Ref[Any]) -> None:

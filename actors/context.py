@@ -6,9 +6,11 @@ import asyncio
 import random
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import TYPE_CHECKING, Any, TypeVar
+from contextlib import AbstractAsyncContextManager
+from typing import TYPE_CHECKING, Any, TypeVar, Unpack, overload
 
 from actors import current, lifecycle
+from actors.abandon import Abandonable
 from actors.call import PLAIN, decode_call, read_call
 from actors.cell import State
 from actors.clock import Clock
@@ -19,7 +21,7 @@ from actors.links import link, unlink
 from actors.log import Log
 from actors.mailbox import Overflow, wait
 from actors.message import Progress, Tell
-from actors.owned import ELSEWHERE, Later, start_background
+from actors.owned import ELSEWHERE, Later, start_background, when_asker_left
 from actors.ref import Ref
 from actors.statistics import Statistics
 from actors.stream import CAPACITY, CREDIT, Stream
@@ -30,6 +32,7 @@ from actors.trace import Trace
 if TYPE_CHECKING:
     from actors.cell import Cell
     from actors.durable.saver import Saver
+    from actors.supervision import Args, ChildOptions, M, Takes, Tree
     from actors.system import System
 
 T = TypeVar("T")
@@ -114,7 +117,19 @@ class Context:
         keeper = self._cell.keeper
         return tuple(cell.ref for cell in keeper.children.values()) if keeper else ()
 
+    @overload
     async def spawn(
+        self, what: Callable[[*Args], Takes[M]], *args: *Args, **options: Unpack[ChildOptions]
+    ) -> Ref[M]: ...
+    @overload
+    async def spawn(self, what: Keyed[M] | Tree, **options: Unpack[ChildOptions]) -> Ref[M]: ...
+    @overload
+    async def spawn(self, what: ChildSpec[M], *, name: str | None = None) -> Ref[M]: ...
+    @overload
+    async def spawn(
+        self, what: Callable[..., Takes[M]] | str, *args: Any, node: str | None, **options: Unpack[ChildOptions]
+    ) -> Ref[M]: ...
+    async def spawn(  # type: ignore[misc]
         self,
         what: Callable[..., Any] | ChildSpec | Supervisor | DynamicSupervisor | Keyed,
         *args: Any,
@@ -127,14 +142,26 @@ class Context:
         """
         return await self._system.spawn_under(self._cell, what, args, name, options)
 
-    def later(self, reply: Coroutine[Any, Any, Any] | asyncio.Future[Any], name: str = "reply") -> Later:
+    def later(
+        self, reply: Coroutine[Any, Any, Any] | asyncio.Future[Any], name: str = "reply", *, while_asked: bool = False
+    ) -> Later:
         """``return self.context.later(...)``: reply later; meanwhile the actor handles its next messages.
 
         ``reply`` is a coroutine, which runs as an owned task, or a future that other code completes; the end of the
         instance cancels either. An exception other than ``Refused`` is logged and reaches the asker as
-        ``Refused("crashed")``.
+        ``Refused("crashed")``. With ``while_asked`` it is also cancelled when the asker does not wait any more.
         """
-        return Later(reply, name)
+        return Later(reply, name, None, while_asked)
+
+    def while_asked(self) -> AbstractAsyncContextManager[None]:
+        """``async with self.context.while_asked():`` cancels its block when the asker does not wait any more.
+
+        The block then raises ``Refused("abandoned")``, so that the actor continues. That of a tell is never cancelled.
+        """
+        self._frame("abandon")
+        block = Abandonable()
+        block.abandoned = when_asker_left(self._cell, block.abandon)()
+        return block
 
     def task(self, coroutine: Coroutine[Any, Any, Any], name: str) -> asyncio.Task[Any]:
         """Start an owned background task. It is cancelled when the instance ends; if it crashes, the actor crashes."""
@@ -192,15 +219,27 @@ class Context:
         if target is not None:
             unlink(self._cell, target)
 
-    def send_after(self, seconds: float, message: Tell, to: Ref[Any] | None = None) -> Timer:
-        """Send ``message`` to this actor, or to ``to``, after ``seconds``, unless the instance ends before."""
-        return Timer(self._cell, to or self._cell.ref, message, seconds, None)
+    def send_after(self, seconds: float, message: Tell, to: Ref[Any] | None = None, *, activity: bool = True) -> Timer:
+        """Send ``message`` to this actor, or to ``to``, after ``seconds``, unless the instance ends before.
+
+        With ``activity=False`` a receiver on this node stays idle, for ``receive_timeout`` and ``Keyed``.
+        """
+        return Timer(self._cell, to or self._cell.ref, message, seconds, None, activity)
 
     def send_every(
-        self, seconds: float, message: Tell, to: Ref[Any] | None = None, *, first: float | None = None
+        self,
+        seconds: float,
+        message: Tell,
+        to: Ref[Any] | None = None,
+        *,
+        first: float | None = None,
+        activity: bool = True,
     ) -> Timer:
-        """Send ``message`` every ``seconds`` without drift, first after ``first`` seconds (default: ``seconds``)."""
-        return Timer(self._cell, to or self._cell.ref, message, seconds if first is None else first, seconds)
+        """Send ``message`` every ``seconds`` without drift, first after ``first`` seconds (default: ``seconds``).
+
+        ``activity`` is that of ``send_after``.
+        """
+        return Timer(self._cell, to or self._cell.ref, message, seconds if first is None else first, seconds, activity)
 
     def signal_after(self, seconds: float, message: Tell) -> Alarm:
         """Receive ``message`` after ``seconds``, before all queued messages and even if the mailbox is full."""
@@ -244,7 +283,7 @@ class Context:
             except MailboxFull as full:
                 self.log.warning("a piped message was not taken", reason=str(full))
 
-        self.task(pipe(), name)
+        start_background(self._cell, pipe(), name, sends=True)
 
     def stash(self) -> Any:
         """``return self.context.stash()``: set the current message aside until ``unstash``. Raises ``StashFull``."""

@@ -166,7 +166,7 @@ class StashFull(ActorError):
 
 
 class SystemClosed(ActorError):
-    """The system is not running: actors can be neither spawned nor asked."""
+    """The system is not running: no actor can be spawned."""
 
     def __init__(self, name: str) -> None:
         super().__init__(name)

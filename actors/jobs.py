@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 
 from actors import current
+from actors.abandon import Abandonable
 from actors.asks import OK
 from actors.call import read_call
 from actors.cell import State
@@ -51,13 +52,14 @@ class Forget(Tell):
 class Work:
     """A job in memory."""
 
-    __slots__ = ("answers", "message", "progress", "record", "trace", "worker")
+    __slots__ = ("answers", "message", "progress", "record", "trace", "waiting", "worker")
 
     def __init__(self, record: Record, message: Any = None) -> None:
         self.record = record
         self.message = message  # None for a submitted job, which is decoded for each attempt
         self.trace = current.current_cause()
         self.worker: Ref[Any] | None = None
+        self.waiting: Abandonable | None = None  # for the reply of the worker
         self.progress: Any = None
         self.answers: dict[int, None] = {}  # the correlation IDs of those who wait for the result
 
@@ -95,6 +97,10 @@ class Jobs(Pool):
         self._begin_ready()
 
     async def stop(self, exit: Exit) -> None:
+        while self._queue:  # Attempts that wait for a worker to start
+            claim = self._queue.popleft()
+            if not claim.done():
+                claim.set_exception(Down(self.context.ref, SHUTDOWN))
         if self._attempts:  # The workers have ended, after finishing the jobs for which there was time.
             await asyncio.wait(self._attempts)
         cell = self.context._cell
@@ -137,6 +143,12 @@ class Jobs(Pool):
                 self._take(message)
                 return ELSEWHERE
         return None
+
+    def _has_work(self) -> bool:
+        """Jobs that have begun, and those that a stop would lose."""
+        stored = self.context.system.journal is not None
+        lost = (job for job in self._jobs.values() if not stored or job.message is not None)
+        return bool(self._attempts) or any(not job.record.state.ended for job in lost)
 
     # Jobs come
 
@@ -260,12 +272,12 @@ class Jobs(Pool):
         if job.record.state is not JobState.RUNNING:  # cancelled
             self._free(worker)
             return None
-        job.worker = worker
+        job.worker, job.waiting = worker, Abandonable()
         self._working[worker.path] = job
         try:
-            return await self._run(worker, message)
+            return await self._run(worker, message, job.waiting)
         finally:
-            job.worker = None
+            job.worker = job.waiting = None
             self._working.pop(worker.path, None)
 
     def _decode(self, record: Record) -> Any:
@@ -340,10 +352,12 @@ class Jobs(Pool):
             self._answer(job)
 
     def _left(self, job: Work, correlation: int) -> None:
-        """An asker has its answer or does not wait any more. A job that was its own message is not begun then."""
+        """An asker has its answer or does not wait any more. A job that was its own message ends then."""
         job.answers.pop(correlation, None)
-        if job.message is not None and job.record.state is JobState.WAITING:
+        if job.message is not None and not job.record.state.ended:
             self._end(job, JobState.CANCELLED)
+            if job.waiting is not None:
+                job.waiting.abandon()
 
     def _answer(self, job: Work) -> None:
         system, record = self.context.system, job.record

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import msgspec
 
 from actors import lifecycle
@@ -26,7 +28,9 @@ class Keyring(Keeper):
     def __init__(self, cell: Cell, keyed: Keyed) -> None:
         super().__init__(cell, intensity=keyed.intensity)
         self._idle_seconds = keyed.idle_seconds
-        self._template = keyed.actor if isinstance(keyed.actor, ChildSpec) else child(keyed.actor)
+        actor: Any = keyed.actor
+        self._template = actor if isinstance(actor, ChildSpec) else child(actor)
+        self._template.check_arguments("key")  # now, and not when the first message arrives
         claims = cell.system.claims
         self._claims = None if claims is None or claims.holds(cell) else claims  # where other systems have keys, too
         self._next: dict[str, Cell] = {}  # by name: those that start when their predecessors have been stopped
@@ -131,3 +135,5 @@ class Keyring(Keeper):
 def _end_if_idle(cell: Cell) -> None:
     if not len(cell.box):
         cell.end(Exit(NORMAL))
+    elif isinstance(cell.silence, Silence):
+        cell.silence.postpone()

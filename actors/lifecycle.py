@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from actors import current
 from actors.cell import Cell, Instance, State
 from actors.errors import StartFailed
-from actors.exit import CRASHED, SHUTDOWN, Exit, describe
+from actors.exit import CRASHED, KILLED, SHUTDOWN, Exit, describe
 from actors.log import log
 from actors.owned import name_of
 
@@ -109,6 +109,19 @@ def finish(cell: Cell, exit_: Exit) -> None:
             cell.parent.signal(lambda parent: parent.actor and parent.actor.on_child_exit(ref, exit_))
     if cell.dead is not None and not cell.dead.done():
         cell.dead.set_result(None)
+
+
+def abort(cell: Cell) -> list[asyncio.Future[Any]]:
+    """End the actor and its children now, without their ``stop``. Returns their tasks, which are cancelled."""
+    cell.order_stop()
+    if cell.state is State.RUNNING:
+        cell.become_stopping()
+    children = list(cell.keeper.children.values()) if cell.keeper is not None else []
+    tasks = [task for child in reversed(children) for task in abort(child)]
+    cell.cancel_timers()
+    cell.unstash()
+    finish(cell, Exit(KILLED, "its system did not stop in time"))
+    return tasks + [task for task in cell.tasks or () if task is not asyncio.current_task() and task.cancel()]
 
 
 async def _end_handler(cell: Cell) -> None:

@@ -5,7 +5,9 @@ Values are summed by the class of the actors and read when they are scraped.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from threading import get_ident
 from typing import Any
 
 import msgspec
@@ -29,18 +31,31 @@ COUNTERS = (
     ("busy_seconds", "Time in handlers, waiting inside them included."),
 )
 """Name and help of the counters by kind, in the order of ``Totals``. They include actors that have ended."""
+SCRAPE_SECONDS = 10.0
+"""How long a scrape in another thread waits for the system's event loop: Prometheus' default timeout."""
 
 
 class Metrics(Collector):
-    """A ``prometheus_client`` collector. Scrape it from the system's event loop: the tree is read without a lock."""
+    """A ``prometheus_client`` collector. It may be scraped in any thread, and is empty until the system has started."""
 
     def __init__(self, system: System) -> None:
         self._system = system
 
     def collect(self) -> Iterable[Metric]:
         """All metrics with their current values."""
-        yield from self._of_kinds()
-        yield from self._of_system()
+        system = self._system
+        if not hasattr(system, "root"):
+            return []
+        if get_ident() == system.thread or not system.loop.is_running():
+            return self._read()
+        return asyncio.run_coroutine_threadsafe(self._read_in_loop(), system.loop).result(SCRAPE_SECONDS)
+
+    async def _read_in_loop(self) -> list[Metric]:
+        """The tree has no lock."""
+        return self._read()
+
+    def _read(self) -> list[Metric]:
+        return [*self._of_kinds(), *self._of_system()]
 
     def _of_kinds(self) -> Iterator[Metric]:
         living: dict[str, list[float]] = {}

@@ -28,17 +28,23 @@ ELSEWHERE = object()
 class Later:
     """Returned by a handler whose reply comes later, from an owned task or from a future that other code completes.
 
-    With ``to`` the message was forwarded there, and ``reply`` is done when that actor has room for it.
+    With ``to`` the message was forwarded there, and ``reply`` is done when that actor has room for it. With
+    ``while_asked`` it is cancelled when the asker leaves.
     """
 
-    __slots__ = ("name", "reply", "to")
+    __slots__ = ("name", "reply", "to", "while_asked")
 
     def __init__(
-        self, reply: Coroutine[Any, Any, Any] | asyncio.Future[Any], name: str, to: Ref[Any] | None = None
+        self,
+        reply: Coroutine[Any, Any, Any] | asyncio.Future[Any],
+        name: str,
+        to: Ref[Any] | None = None,
+        while_asked: bool = False,
     ) -> None:
         self.reply = reply
         self.name = name
         self.to = to
+        self.while_asked = while_asked
 
 
 def start_task(cell: Cell, coroutine: Coroutine[Any, Any, Any], name: str, trace: Trace | None) -> asyncio.Task[Any]:
@@ -52,15 +58,19 @@ def start_task(cell: Cell, coroutine: Coroutine[Any, Any, Any], name: str, trace
     return task
 
 
-def _own(cell: Cell, work: asyncio.Future[Any]) -> None:
+def _own(cell: Cell, work: asyncio.Future[Any], sends: bool = False) -> None:
     if cell.tasks is None:
         cell.tasks = {}
-    cell.tasks[work] = None
+    cell.tasks[work] = sends
 
 
-def start_background(cell: Cell, coroutine: Coroutine[Any, Any, Any], name: str) -> asyncio.Task[Any]:
-    """Start an owned task whose crash is the actor's crash."""
+def start_background(
+    cell: Cell, coroutine: Coroutine[Any, Any, Any], name: str, *, sends: bool = False
+) -> asyncio.Task[Any]:
+    """Start an owned task whose crash is the actor's crash. A drain waits for one that ``sends`` messages and ends."""
     task = start_task(cell, coroutine, name, current.current_cause())
+    if sends:
+        _own(cell, task, sends)
     task.add_done_callback(partial(_background_ended, cell))
     return task
 
@@ -89,14 +99,15 @@ async def wait_for_room(cell: Cell, forwarded: Later, frame: Frame) -> None:
 def when_asker_left(cell: Cell, function: Callable[[], object]) -> Callable[[], bool]:
     """Call ``function`` when nobody waits for the reply to the current message any more, for whatever reason.
 
-    Returns a function that tells whether that is so. The asker of a tell never leaves. One on another node is not known
-    to have left before its deadline, when ``function`` is not called.
+    Returns a function that tells whether that is so. The asker of a tell never leaves.
     """
     correlation = read_call(cell.frame[1])[0] if cell.frame is not None else 0
     slot = cell.system.asks.waiting.get(correlation)
-    if isinstance(slot, asyncio.Future):
+    if slot is not None and not slot.done():
         slot.add_done_callback(lambda _: function())
-    return lambda: slot is not None and slot.done()
+    elif correlation:
+        cell.system.loop.call_soon(function)
+    return lambda: correlation != 0 and (slot is None or slot.done())
 
 
 def start_later(cell: Cell, later: Later, correlation: int, frame: Frame) -> None:
@@ -108,6 +119,8 @@ def start_later(cell: Cell, later: Later, correlation: int, frame: Frame) -> Non
     else:
         work = start_task(cell, work, later.name, cell.trace)
     work.add_done_callback(partial(_later_ended, cell, correlation, frame))
+    if later.while_asked:
+        when_asker_left(cell, work.cancel)
 
 
 def _background_ended(cell: Cell, task: asyncio.Task[Any]) -> None:

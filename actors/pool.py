@@ -5,13 +5,16 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from typing import Any, cast
 
 import msgspec
 
+from actors.abandon import Abandonable
 from actors.actor import Actor
 from actors.cell import State
-from actors.errors import AskTimeout, Escalated
+from actors.drain import drain
+from actors.errors import AskTimeout, Escalated, Refused
 from actors.exit import Exit
 from actors.message import Ask, Message, Progress, Tell
 from actors.owned import ELSEWHERE, when_asker_left
@@ -63,11 +66,12 @@ class Pool(Actor):
     ``worker`` is the factory or spec of the workers, which are replaced instead of restarted. At most ``later`` jobs
     (an option of the pool's own spec, default 256) can be unfinished; beyond that the pool handles no further messages
     and its mailbox's policy applies. If a worker crashes, its job is refused ("crashed") and not retried. A job whose
-    asker has stopped waiting is not started.
+    asker has stopped waiting is not started; if it has begun, the worker's ``context.while_asked`` ends it.
     """
 
     def __init__(self, worker: Callable[..., Any] | ChildSpec, size: PoolSize | None = None) -> None:
         spec = worker if isinstance(worker, ChildSpec) else child(worker)
+        spec.check_arguments()  # now, and not when the first worker is needed
         self._spec = msgspec.structs.replace(spec, restart=temporary, name=None)
         self._size = size or PoolSize()
         self._idle: list[tuple[Ref[Any], float]] = []  # with the time since when; the last worker is taken first
@@ -91,9 +95,9 @@ class Pool(Actor):
                 queued = sum(not claim.done() for claim in self._queue)
                 return PoolStatistics(self._workers, len(self._idle), queued, self._done)
             case _:
-                claim = self._claim()
-                left = when_asker_left(self.context._cell, claim.cancel)
-                return self.context.later(self._job(message, claim, left), "job")
+                claim, waiting = self._claim(), Abandonable()
+                left = when_asker_left(self.context._cell, partial(_give_up, claim, waiting))
+                return self.context.later(self._job(message, claim, left, waiting), "job")
         return None
 
     async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None:
@@ -131,19 +135,32 @@ class Pool(Actor):
     async def _add(self) -> None:
         self._free(await self.context.spawn(self._spec))
 
-    async def _job(self, message: Message, claim: asyncio.Future[Ref[Any]], left: Callable[[], bool]) -> Any:
+    async def _job(
+        self, message: Message, claim: asyncio.Future[Ref[Any]], left: Callable[[], bool], waiting: Abandonable
+    ) -> Any:
         worker = await claim
         if left():
             self._free(worker)
             return ELSEWHERE
-        return await self._run(worker, message)
+        return await self._run(worker, message, waiting)
 
-    async def _run(self, worker: Ref[Any], message: Message) -> Any:
-        """Let a reserved worker do a job. Kills it if it takes too long."""
+    async def _run(self, worker: Ref[Any], message: Message, waiting: Abandonable) -> Any:
+        """Let a reserved worker do a job. Kills it if it takes too long.
+
+        When ``waiting`` is abandoned, so is the ask of the worker, which stays reserved until it has ended the job.
+        """
+        system = self.context.system
+        deadline = system.clock.monotonic() + self._size.job_seconds
         try:
-            reply = await worker.ask(cast("Ask[Any]", message), self._size.job_seconds)
+            async with waiting:
+                reply = await worker.ask(cast("Ask[Any]", message), self._size.job_seconds)
         except AskTimeout:
-            self.context.system.kill(worker.path)
+            system.kill(worker.path)
+            raise
+        except Refused:
+            cell = system.cell_of(worker) if waiting.abandoned else None
+            if cell is not None and not await drain(cell, deadline - system.clock.monotonic()):
+                system.kill(worker.path)
             raise
         finally:
             self._done += 1
@@ -179,3 +196,9 @@ class Pool(Actor):
             self._workers -= 1
             await self.context.stop_child(worker)
         self._arm()
+
+
+def _give_up(claim: asyncio.Future[Ref[Any]], waiting: Abandonable) -> None:
+    """The asker of a job has left, before or after a worker was found."""
+    claim.cancel()
+    waiting.abandon()

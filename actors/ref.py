@@ -241,6 +241,8 @@ class Ref(Address, Generic[P]):
             told: Any = asyncio.run_coroutine_threadsafe(self.tell(message, urgent=urgent), system.loop)
             return asyncio.wrap_future(told)
         trace = current.cause.get()
+        if trace is None and system.spans is not None:
+            trace = system.spans.current()
         call = PLAIN if trace is None else encode_call((0, 0.0, trace))
         frame = (self._envelope(message, None), call, system.codec.encode(message))
         box = None if self._cell is None else self._cell.box
@@ -267,7 +269,9 @@ class Ref(Address, Generic[P]):
             return cell.put(frame, None, urgent, True, None)
         except MailboxFull:
             self._system.dead_letters.publish(self.path, frame, "full")
-            return False
+        except FrameTooLarge as error:  # for the node of a placed actor
+            self._system.too_large(self.path, frame, error.size, error.limit)
+        return False
 
     def check_cycle(self, sender: Cell) -> None:
         """Raise ``AskCycle`` if a handler of ``sender`` would deadlock by waiting for this actor."""
@@ -291,7 +295,7 @@ class Ref(Address, Generic[P]):
         else:
             cell.watch(watcher)
 
-    def of(self, key: str | int) -> Ref[Any]:
+    def of(self, key: str | int) -> Ref[P]:
         """The actor of ``key``, if this is the address of a ``Keyed``. It need not exist yet."""
         name = name_of_key(str(key))
         if not name:

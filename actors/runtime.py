@@ -130,6 +130,10 @@ class Runtime(ABC):
         """An actor without a parent has exceeded its restart limit."""
 
     @abstractmethod
+    def _close(self) -> None:
+        """The system begins to stop its actors."""
+
+    @abstractmethod
     def _stopping(self, cell: Cell) -> None:
         """The actor of ``cell`` begins to stop."""
 

@@ -15,12 +15,14 @@ from typing import TYPE_CHECKING, Any, cast
 import msgspec
 
 from actors import current
+from actors.call import PLAIN
 from actors.errors import AskTimeout, MailboxFull, Refused
 from actors.exit import MISSING
 from actors.mailbox import Overflow, Policy
 from actors.message import Ask, Message, Tell
 from actors.owned import start_background
 from actors.ref import Down, Ref
+from actors.remoting.errors import FrameTooLarge
 from actors.trace import Trace
 
 if TYPE_CHECKING:
@@ -46,7 +48,7 @@ class StreamStatistics(msgspec.Struct, frozen=True):
     """Messages that were sent but not handled yet."""
     sent: int
     dropped: int
-    """Messages dropped by the overflow policy."""
+    """Messages dropped by the overflow policy, or as too large for a connection."""
 
 
 class Stream:
@@ -134,7 +136,7 @@ class Stream:
     def _put(self, key: Any, message: Message, trace: Trace | None) -> None:
         self._queue[key] = message, trace
         if self._pump is None:
-            self._pump = start_background(self._cell, self._send_all(), f"stream to {self.to.path}")
+            self._pump = start_background(self._cell, self._send_all(), f"stream to {self.to.path}", sends=True)
 
     async def _room_for(self, message: Message) -> bool:
         """Wait for room in order of arrival. A handler that waits here waits for the consumer, which may deadlock."""
@@ -170,15 +172,26 @@ class Stream:
                 await self.to.tell(cast(Tell, message))
             except MailboxFull:
                 self._dropped += 1
+            except FrameTooLarge as error:
+                self._too_large(message, error)
         current.set_cause(cause)
         try:
             await self.to.ask(cast("Ask[Any]", last), HANDLING_SECONDS)
         except Down as down:
             if down.reason == MISSING:
                 self._end(down)
+        except FrameTooLarge as error:
+            self._too_large(last, error)
         except (AskTimeout, MailboxFull, Refused):
             pass  # The message was not, or not completely, handled; the credit returns nevertheless.
         self._outstanding = 0
+
+    def _too_large(self, message: Message, error: FrameTooLarge) -> None:
+        """Its push has returned, so there is no sender to raise the error in."""
+        system = self._cell.system
+        self._dropped += 1
+        frame = (system.codec.envelope(type(message), self._cell.path), PLAIN, system.codec.encode(message))
+        system.too_large(self.to.path, frame, error.size, error.limit)
 
     def _end(self, down: Down) -> None:
         self.ended = self.ended or down

@@ -2,15 +2,30 @@
 
 from __future__ import annotations
 
+import inspect
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from enum import Enum
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypedDict, TypeVar, TypeVarTuple, Unpack, overload
 
 import msgspec
 
 from actors.exit import Exit
 from actors.mailbox import Mailbox
+
+if TYPE_CHECKING:  # With a default, ``ChildSpec`` and ``Keyed`` are complete annotations.
+    import typing_extensions
+
+    M = typing_extensions.TypeVar("M", contravariant=True, default=Any)
+else:
+    M = TypeVar("M", contravariant=True)
+Args = TypeVarTuple("Args")
+
+
+class Takes(Protocol[M]):
+    """For type checkers: an actor whose ``receive`` takes the messages ``M``."""
+
+    def receive(self, message: M, /) -> Awaitable[Any]: ...
 
 
 class Restart(Enum):
@@ -73,7 +88,18 @@ class Intensity(msgspec.Struct, frozen=True):
         return sum(1 for moment in history if now - moment < self.within) >= self.restarts
 
 
-class ChildSpec(msgspec.Struct, frozen=True):
+class ChildOptions(TypedDict, total=False):
+    """For type checkers: the options of ``child``, which ``spawn`` takes as well."""
+
+    name: str | None
+    restart: Restart
+    mailbox: Mailbox | None
+    backoff: Backoff | None
+    stop_seconds: float
+    later: int
+
+
+class ChildSpec(msgspec.Struct, Generic[M], frozen=True):
     """How a supervisor starts, restarts and stops one child. Made by ``child``."""
 
     factory: Callable[..., Any] | Supervisor | DynamicSupervisor | Keyed
@@ -91,6 +117,22 @@ class ChildSpec(msgspec.Struct, frozen=True):
         """The name of the factory, normally the actor's class."""
         return getattr(self.factory, "__name__", type(self.factory).__name__)
 
+    def check_arguments(self, *leading: Any) -> None:
+        """Raise ``TypeError`` unless the factory can be called with ``leading`` and the arguments."""
+        if not callable(self.factory):
+            if isinstance(self.factory, Supervisor | DynamicSupervisor | Keyed):
+                return
+            raise TypeError(f"expected the class or factory of an actor, found {self.factory!r}")
+        try:
+            signature = inspect.signature(self.factory)
+        except ValueError:  # A compiled function may have none.
+            return
+        try:
+            signature.bind(*leading, *self.args)
+        except TypeError as error:
+            key = "a key and " if leading else ""
+            raise TypeError(f"{self.kind()} cannot be made of {key}{len(self.args)} arguments: {error}") from None
+
 
 class Supervisor(msgspec.Struct, frozen=True):
     """An actor that only supervises ``children``. Spawn it, or pass it to ``child`` as the factory."""
@@ -107,21 +149,31 @@ class DynamicSupervisor(msgspec.Struct, frozen=True):
     intensity: Intensity = Intensity()
 
 
-class Keyed(msgspec.Struct, frozen=True):
+class Keyed(msgspec.Struct, Generic[M], frozen=True):
     """An actor for each key, addressed as ``ref.of(key)``. It is created by its first message.
 
     ``actor`` is its factory or spec; the key, a string, precedes the arguments. After ``idle_seconds`` without messages
     it is stopped, and the next message creates another. Messages that come while it ends wait for that one.
     """
 
-    actor: Callable[..., Any] | ChildSpec
+    actor: Callable[[str], Takes[M]] | ChildSpec[M]
     idle_seconds: float | None = 300.0
     """The time after which an idle actor is stopped; None keeps the actors."""
     intensity: Intensity = Intensity()
     """The restart limit of each actor. One that exceeds it ends, and its queued messages become dead letters."""
 
 
-def child(
+if TYPE_CHECKING:
+    Tree = Supervisor | DynamicSupervisor
+
+
+@overload
+def child(factory: Callable[[*Args], Takes[M]], *args: *Args, **options: Unpack[ChildOptions]) -> ChildSpec[M]: ...
+@overload
+def child(factory: Keyed[M] | Tree, **options: Unpack[ChildOptions]) -> ChildSpec[M]: ...
+@overload  # for ``Keyed``, which supplies the first argument
+def child(factory: Callable[[str, *Args], Takes[M]], *args: *Args, **options: Unpack[ChildOptions]) -> ChildSpec[M]: ...
+def child(  # type: ignore[misc]
     factory: Callable[..., Any] | Supervisor | DynamicSupervisor | Keyed,
     *args: Any,
     name: str | None = None,

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, Unpack, overload
 
 import anyio
 import anyio.to_thread
@@ -19,13 +19,13 @@ from actors.actor import Actor
 from actors.cell import Cell, Children, State
 from actors.clock import Clock
 from actors.codec import Frame
+from actors.drain import drain
 from actors.errors import Escalated, NameTaken, StartFailed, SystemClosed
 from actors.exit import CRASHED, KILLED, Exit
 from actors.groups import Groups
 from actors.heap import keep_heap
 from actors.keeper import Keeper
 from actors.keyed import Keyring
-from actors.log import log
 from actors.names import Names
 from actors.overseer import Root, make
 from actors.ref import Ref
@@ -40,6 +40,7 @@ from actors.remoting.remoting import Remoting, check_node_name
 from actors.remoting.security import Security
 from actors.runtime import Runtime, add_counts
 from actors.runtime import Tap as Tap
+from actors.shutdown import Shutdown
 from actors.spans import Spans, configured_spans
 from actors.statistics import Node, Statistics, SystemStatistics, Totals
 from actors.supervision import Backoff, ChildSpec, DynamicSupervisor, Intensity, Keyed, Supervisor, child
@@ -47,7 +48,14 @@ from actors.trace import Trace
 from actors.worker import Workers
 
 if TYPE_CHECKING:
+    import signal
+
     from actors.durable.store import SharedStore, Store
+    from actors.supervision import Args, ChildOptions, M, Takes, Tree
+
+    class Options(ChildOptions, total=False):
+        parent: Ref[Any] | None
+
 
 T = TypeVar("T")
 
@@ -67,7 +75,8 @@ class System(Runtime):
     - ``clock``: the source of time; by default that of the event loop.
     - ``seed``: makes all randomness reproducible.
     - ``tap``: called as ``tap(header, frame)`` for every frame put into a mailbox.
-    - ``stop_seconds``: deadline of ``stop``.
+    - ``drain_seconds``: how long ``stop`` first lets the actors finish their work, queued messages included.
+    - ``stop_seconds``: deadline of the rest of ``stop``.
     - ``intensity``: the restart limit of each actor without a parent.
     - ``given_up``: called as ``given_up(ref, exit)`` when such an actor exceeds it. Without this function, and if
       nobody watches the actor, the block of ``async with`` is cancelled and raises ``Escalated``.
@@ -91,6 +100,7 @@ class System(Runtime):
         clock: Clock | None = None,
         seed: int | None = None,
         tap: Tap | None = None,
+        drain_seconds: float = 0.0,
         stop_seconds: float = 30.0,
         intensity: Intensity | None = None,
         given_up: Callable[[Ref[Any], Exit], object] | None = None,
@@ -109,13 +119,16 @@ class System(Runtime):
         self._block: asyncio.Task[Any] | None = None  # the task that runs the block of ``async with``
         self._given_spans = spans
         self._given_clock = clock
+        self._drain_seconds = drain_seconds
         self._stop_seconds = stop_seconds
+        self._shutdown: Shutdown | None = None
         self._store = store
         self._plain: dict[type, tuple[ChildSpec, str]] = {}
 
     async def __aenter__(self) -> System:
         keep_heap()
         self._open(self._given_clock)
+        self.asks.withdraw = self.remoting.withdraw
         self.spans = configured_spans() if self._given_spans == "configured" else self._given_spans
         if self._store is not None:
             await self._open_store(self._store)
@@ -124,6 +137,7 @@ class System(Runtime):
         self.root = Cell(self, None, "", "", ChildSpec(Root))
         await lifecycle.start(self.root)
         Keeper(self.root, intensity=self._intensity)
+        self._shutdown = Shutdown(self.root, self.workers, self.remoting, self._stop_seconds)
         self._running = self.dead_letters.logging = True
         if self.claims is not None:
             self.claims.start()
@@ -136,35 +150,40 @@ class System(Runtime):
     ) -> None:
         block, self._block = self._block, None
         if self._escalated is None:
-            await self.stop()
+            await self._leave()
             return
         if not isinstance(error, asyncio.CancelledError):
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.sleep(0.0)  # The block ended before it was cancelled.
         others = block is not None and block is asyncio.current_task() and block.uncancel()
-        await self.stop()
+        await self._leave()
         if error is None or (isinstance(error, asyncio.CancelledError) and not others):
             raise self._escalated from None
 
-    async def stop(self) -> None:
-        """Stop all actors, the youngest first. Whatever is left after ``stop_seconds`` is cancelled."""
-        if not self._running:
-            return
+    async def until_signal(self) -> signal.Signals | None:
+        """Wait for SIGTERM or SIGINT and return it, or None if the system has been stopped. Only in the main thread.
+
+        The system handles both signals until it has stopped: a second one ends the drain.
+        """
+        return None if self._shutdown is None else await self._shutdown.until_signal()
+
+    async def stop(self, *, drain_seconds: float | None = None) -> None:
+        """Stop all actors, the youngest first. Whatever is left after ``stop_seconds`` is cancelled.
+
+        Before that they get up to ``drain_seconds``, by default those of the system, to finish their work. Meanwhile
+        they take new messages as usual. Called by an actor, which cannot wait for its own end, it only begins the stop.
+        """
+        if self._shutdown is not None:
+            await self._shutdown.run(self._drain_seconds if drain_seconds is None else drain_seconds)
+
+    async def _leave(self) -> None:
+        await self.stop()
+        if self._shutdown is not None:
+            await self._shutdown.until_done()  # Another task may have begun it.
+
+    def _close(self) -> None:
         RUNNING.discard(self)
         self._running = self.dead_letters.logging = False
-        stopping = self.create_task(lifecycle.stop(self.root), "stop the system")
-        if not await lifecycle.settled(self.clock, self._stop_seconds, [stopping]):
-            log.error("the system did not stop in time", system=self.name, after_seconds=self._stop_seconds)
-        if self.journal is not None:
-            closing = self.create_task(self.journal.close(), "close the store")
-            if not await lifecycle.settled(self.clock, self._stop_seconds, [closing]):
-                log.error("the store did not close in time", system=self.name, after_seconds=self._stop_seconds)
-        for task in list(self._tasks):
-            task.cancel()
-        await self.workers.stop()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
-        await self.remoting.stop()
-        self.asks.stop()
 
     async def _open_store(self, store: str | Path | Store | SharedStore) -> None:
         from actors.durable.journal import Journal  # These need not be imported by programs without a store.
@@ -224,7 +243,17 @@ class System(Runtime):
 
     # Actors
 
+    @overload
+    async def spawn(self, what: Callable[[*Args], Takes[M]], *args: *Args, **options: Unpack[Options]) -> Ref[M]: ...
+    @overload
+    async def spawn(self, what: Keyed[M] | Tree, **options: Unpack[Options]) -> Ref[M]: ...
+    @overload
+    async def spawn(self, what: ChildSpec[M], *, name: str | None = None, parent: Ref[Any] | None = None) -> Ref[M]: ...
+    @overload
     async def spawn(
+        self, what: Callable[..., Takes[M]] | str, *args: Any, node: str | None, **options: Unpack[Options]
+    ) -> Ref[M]: ...
+    async def spawn(  # type: ignore[misc]
         self,
         what: Callable[..., Any] | ChildSpec | Supervisor | DynamicSupervisor | Keyed,
         *args: Any,
@@ -236,6 +265,8 @@ class System(Runtime):
 
         ``options`` are those of ``child``, and ``node`` to run the actor on that node: ``what`` is then imported there
         by name, and the arguments are sent in a message. Raises ``StartFailed`` and ``NameTaken``.
+
+        Type checkers compare ``args`` with the constructor, and give the ref the messages that ``receive`` takes.
         """
         cell = self.root if parent is None else self._parent(parent)
         return await self.spawn_under(cell, what, args, name, options)
@@ -286,10 +317,15 @@ class System(Runtime):
         self._plain[actor] = spec, spec.kind().lower()
         return self._plain[actor]
 
-    async def stop_actor(self, ref: Ref[Any]) -> None:
-        """End an actor and its children for good. Returns when it is dead, or immediately if there is no such actor."""
+    async def stop_actor(self, ref: Ref[Any], *, drain_seconds: float = 0.0) -> None:
+        """End an actor and its children for good. Returns when it is dead, or immediately if there is no such actor.
+
+        Before that they get up to ``drain_seconds`` to finish their work, queued messages included.
+        """
         cell = self.cell_of(ref)
         if cell is not None:
+            if drain_seconds > 0:
+                await drain(cell, drain_seconds)
             await lifecycle.stop(cell)
 
     def kill(self, path: str) -> bool:

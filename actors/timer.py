@@ -6,12 +6,15 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from actors import current
+from actors.cell import State
 from actors.message import Tell
 from actors.ref import Ref
 
 if TYPE_CHECKING:
     from actors.cell import Cell
     from actors.clock import Handle
+
+RECHECK_SECONDS = 0.01
 
 
 class ReceiveTimeout(Tell):
@@ -41,10 +44,11 @@ def _receive_timeout(cell: Cell) -> Any:
 class Silence:
     """Calls ``signal`` in an actor, by default with ``ReceiveTimeout``, whenever it has been idle for ``seconds``.
 
-    An actor that handles a message or owes a ``later`` reply is not idle.
+    An actor that handles a message or owes a ``later`` reply is not idle. The messages of timers with
+    ``activity=False`` are an exception. They are recognized by counting, so that other messages cost nothing.
     """
 
-    __slots__ = ("_cell", "_handle", "_seconds", "_signal", "_since")
+    __slots__ = ("_cell", "_counted", "_handle", "_seconds", "_signal", "_since")
 
     def __init__(self, cell: Cell, seconds: float, signal: Callable[[Cell], Any] | None = None) -> None:
         if seconds <= 0:
@@ -53,6 +57,7 @@ class Silence:
         self._seconds = seconds
         self._signal = signal or _receive_timeout
         self._since = cell.system.clock.monotonic()
+        self._counted = -1  # ``_received`` after the last message that is no activity
         self._handle = _later(cell, seconds, self._fire)
         _own(cell, self)
 
@@ -60,11 +65,38 @@ class Silence:
         self._handle.cancel()
         _disown(self._cell, self)
 
+    def touch(self) -> None:
+        """Note activity other than a message."""
+        self._since = self._cell.system.clock.monotonic()
+
+    def overlook(self, send: Callable[[], object]) -> None:
+        """Call ``send``, whose message is no activity, unless it finds the actor busy with other messages."""
+        cell = self._cell
+        if self._received() != self._counted:
+            if cell.worker is not None or len(cell.box):
+                send()
+                return
+            self._since = max(self._since, cell.last_active)
+        send()
+        self._counted = self._received()
+
+    def postpone(self) -> None:
+        """The signal came while messages were queued. If they are no activity, repeat it soon."""
+        if self._received() == self._counted:
+            self._since = self._cell.system.clock.monotonic() - self._seconds
+            self._handle.cancel()
+            self._handle = _later(self._cell, RECHECK_SECONDS, self._fire)
+
+    def _received(self) -> int:
+        return self._cell.handled + len(self._cell.box)
+
     def _fire(self) -> None:
         cell = self._cell
         now = cell.system.clock.monotonic()
-        busy = cell.worker is not None or cell.pending_replies > 0
-        self._since = max(self._since, now if busy else cell.last_active)
+        if cell.pending_replies > 0:
+            self._since = now
+        elif self._received() != self._counted:
+            self._since = max(self._since, now if cell.worker is not None else cell.last_active)
         left = self._since + self._seconds - now
         if left <= 0:
             self._since, left = now, self._seconds
@@ -100,9 +132,11 @@ class Alarm:
 class Timer:
     """Sends a message once or periodically, as the actor, with the trace current at the timer's creation."""
 
-    __slots__ = ("_cell", "_due", "_every", "_handle", "_message", "_to", "_trace")
+    __slots__ = ("_activity", "_cell", "_due", "_every", "_handle", "_message", "_to", "_trace")
 
-    def __init__(self, cell: Cell, to: Ref[Any], message: Tell, seconds: float, every: float | None) -> None:
+    def __init__(
+        self, cell: Cell, to: Ref[Any], message: Tell, seconds: float, every: float | None, activity: bool = True
+    ) -> None:
         if every is not None and every <= 0:
             raise ValueError(f"expected an interval above 0 seconds, found {every}")
         cell.system.codec.encode(message)  # Raises ``Unpackable`` here instead of when the timer fires.
@@ -110,6 +144,7 @@ class Timer:
         self._to = to
         self._message = message
         self._every = every
+        self._activity = activity
         self._trace = current.current_cause()
         self._due = cell.system.clock.monotonic() + seconds
         self._handle: Handle | None = None
@@ -135,4 +170,8 @@ class Timer:
         context = self._cell.system.context.copy()
         context.run(current.actor.set, self._cell)
         context.run(current.cause.set, self._trace)
-        context.run(self._to.tell_nowait, self._message)
+        receiver = None if self._activity else self._cell.system.cell_of(self._to)
+        if receiver is None or not isinstance(receiver.silence, Silence):
+            context.run(self._to.tell_nowait, self._message)
+        elif receiver.state is not State.ENDED:  # It would start the actor of a key again.
+            receiver.silence.overlook(lambda: context.run(self._to.tell_nowait, self._message))

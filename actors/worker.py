@@ -332,6 +332,8 @@ class Workers:
             result = cell.signals.popleft()(cell)
             if result is not None:
                 await result
+                if cell.silence is not None:
+                    cell.silence.touch()
         return cell.clear_interruption()
 
     def _failed(self, cell: Cell, frame: Frame | None, error: BaseException) -> None:

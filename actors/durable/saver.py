@@ -190,7 +190,7 @@ class Saver:
             self._over = True
             raise
         if result.__class__ is Later and result.to is None:
-            return Later(self._reply_later(result.reply), result.name)
+            return Later(self._reply_later(result.reply), result.name, while_asked=result.while_asked)
         here = frame is not None and result is not ELSEWHERE and result.__class__ is not Later
         correlation = read_call(frame[1])[0] if frame is not None and here else 0
         if not correlation:

@@ -24,8 +24,8 @@ from actors.remoting.security import Prover
 
 MAGIC = "podium-actors"
 LOWEST_VERSION = 1
-HIGHEST_VERSION = 2
-"""Version 2 adds chases, which detect cycles of asks."""
+HIGHEST_VERSION = 3
+"""Version 2 adds chases, which detect cycles of asks. Version 3 adds the withdrawal of asks."""
 NONCE_BYTES = 32
 DIALER, ACCEPTOR = b"dialer", b"acceptor"
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, cast
 
 import msgspec
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from actors.runtime import Runtime
 
 STATUSES = (OK, REFUSED, DOWN, TIMEOUT, FULL, CYCLE)
+WITHDRAW_VERSION = 3
 UNHANDLED = [MISSING, SYSTEM_STOPS]
 _decode_trace = msgspec.msgpack.Decoder(Trace).decode
 
@@ -67,6 +69,7 @@ class Peer:
         """Asks of the peer that were forwarded: the new receiver and the local correlation ID."""
         self.open_asks = 0
         """Asks of the peer that are not answered yet."""
+        self._slots: dict[int, RemoteAsk] = {}  # of these, by the peer's correlation ID
 
     def statistics(self) -> PeerStatistics:
         return PeerStatistics(
@@ -107,6 +110,15 @@ class Peer:
         """Send a frame that needs no credit."""
         self.connection.write(data)
 
+    def withdraw(self, correlation: int) -> None:
+        """Tell the peer that nobody waits for this ask any more. It is ignored if the ask still waits for credit."""
+        if self.alive and self.version >= WITHDRAW_VERSION:
+            self.connection.write(wire.watch(wire.WITHDRAW, correlation))
+
+    def soon(self, function: Callable[[Any], object], argument: Any) -> None:
+        """Call ``function`` in the next turn of the event loop, as a future calls its callbacks."""
+        self._system.loop.call_soon(function, argument, context=self._system.context)
+
     def pump(self) -> None:
         """Send waiting messages while there is credit."""
         session, outbox, connection = self._session, self._outbox, self.connection
@@ -118,6 +130,7 @@ class Peer:
     def answered(self, correlation: int, ask: OpenAsk | None, status: int, body: bytes) -> None:
         """Send the answer to an ask of the peer, which may be a timeout."""
         self.open_asks -= 1
+        self._slots.pop(correlation, None)
         if self.forwarded:
             self.forwarded.pop(correlation, None)
         if ask is not None:
@@ -184,6 +197,8 @@ class Peer:
                 self.watched.remove(event[1])
             case wire.DOWN:
                 self.watching.ended(*event[1:])
+            case wire.WITHDRAW:
+                self._withdrawn(event[1])
             case wire.CHASE:
                 chase.take(self._system, self._nodes, self, event[1])
             case wire.GOODBYE:
@@ -209,9 +224,16 @@ class Peer:
             self._reply(FULL, correlation, self._system.codec.encode_value((self._system.name, MAX_OPEN_ASKS)))
             return
         self.open_asks += 1
-        slot = RemoteAsk(self, correlation)
+        slot = self._slots[correlation] = RemoteAsk(self, correlation)
         ask = slot.ask = self._system.asks.open(_coarse(seconds), self._read_trace(trace) if trace else None, slot)
         self._deliver(path, (envelope, ask[1], body), bool(urgent), size, slot)
+
+    def _withdrawn(self, correlation: int) -> None:
+        """End an ask of the peer as its deadline would, also on the node to which it was forwarded."""
+        slot = self._slots.get(correlation)
+        if slot is not None and slot.ask is not None:
+            self._system.asks.answer(slot.ask[0], TIMEOUT, b"")
+            self._system.asks.withdraw(slot.ask[0])
 
     def _deliver(self, path: bytes, frame: Frame, urgent: bool, size: int, asker: RemoteAsk | None) -> None:
         """Put a frame into a mailbox.
@@ -343,6 +365,8 @@ class Peer:
             self._system.asks.answer(correlation, DOWN, body)
         for data in self._outbox.drain():
             self._undelivered(data, DISCONNECTED)
+        for slot in self._slots.values():
+            slot.call_back()
         self.watching.lost(text)
         self.watched.lost()
 

@@ -20,6 +20,7 @@ from actors import lifecycle
 from actors.actor import Actor
 from actors.cell import State
 from actors.codec import Frame, size_of
+from actors.drain import handled_if_idle
 from actors.errors import ActorError, AskTimeout, MailboxFull, NameTaken, Refused, StartFailed
 from actors.exit import CRASHED, MISSING, NORMAL, SHUTDOWN, Exit
 from actors.keeper import Keeper
@@ -82,6 +83,12 @@ class HowEnded(Ask[Exit | None]):
     owner: Ref[Any]
 
 
+class HowBusy(Ask[int | None]):
+    """To a spawner: the number of messages that the actor of ``owner`` and its children have handled; None if busy."""
+
+    owner: Ref[Any]
+
+
 class Remove(Ask[None]):
     """To a spawner: end the instance started for ``owner``. Its mailbox is kept while ``owner`` may start again."""
 
@@ -90,7 +97,9 @@ class Remove(Ask[None]):
 
 def import_name(factory: Callable[..., Any]) -> str:
     """The import name ``module:name`` of a function or class. Raises ``NotImportable``."""
-    name = f"{factory.__module__}:{getattr(factory, '__qualname__', '?')}"
+    if not hasattr(factory, "__qualname__"):
+        raise NotImportable(f"a {type(factory).__name__}", "pass the class or function, its arguments and the options")
+    name = f"{factory.__module__}:{factory.__qualname__}"
     if factory.__module__ == "__main__":
         raise NotImportable(name, "the program's main module has another name in other processes")
     if find_factory(name) is not factory:
@@ -168,6 +177,10 @@ class Placed(Actor):
             await system.ref(SPAWNER, self._node).ask(Remove(self.context.ref), timeout=REMOVE_SECONDS)
         except ActorError as error:
             self.context.log.warning("a placed actor was not told to stop", node=self._node, error=str(error))
+
+    async def _handled_there(self, seconds: float) -> int | None:
+        """For ``drain``. The question arrives after the messages that were forwarded."""
+        return await self.context.system.ref(SPAWNER, self._node).ask(HowBusy(self.context.ref), seconds)
 
     async def _follow(self, actor: Ref[Any]) -> None:
         """Wait until the actor has taken all messages so far, and decide how many to send in the next burst."""
@@ -270,6 +283,11 @@ class Spawner(Actor):
             case HowEnded(owner):
                 cell = self._cell_for(owner)
                 return None if cell is None or cell.state is State.RUNNING else cell.exit
+            case HowBusy(owner):
+                cell = self._cell_for(owner)
+                if self.context.system.remoting.sending():
+                    return None
+                return 0 if cell is None else handled_if_idle(cell)
             case Remove(owner):
                 return self.context.later(self._in_turn(owner, self._rest(owner)), "rest")
             case Down(owner, _):

@@ -71,6 +71,8 @@ class RemoteRef(Ref[P]):
             peer = self._find_peer()
         envelope = self._envelope(message, sender)
         trace = current.current_cause()
+        if trace is None and sender is None and system.spans is not None:
+            trace = system.spans.current()
         codec = system.codec
         body = codec.encode(message)
         if peer is None:
@@ -159,6 +161,8 @@ class RemoteRef(Ref[P]):
         codec = system.codec
         body = codec.encode(message)
         trace = current.current_cause()
+        if trace is None and sender is None and system.spans is not None:
+            trace = system.spans.current()
         if peer is None:
             self._undelivered((envelope, PLAIN, body))
             return False

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any, Protocol
 
 from actors.asks import Answer, OpenAsk
@@ -17,17 +18,19 @@ class Origin(Protocol):
 
     def answered(self, correlation: int, ask: OpenAsk | None, status: int, body: bytes) -> None: ...
     def consumed_late(self, size: int) -> None: ...
+    def soon(self, function: Callable[[Any], object], argument: Any) -> None: ...
 
 
 class RemoteAsk:
     """Takes the place of an asker's future and sends the answer over the connection."""
 
-    __slots__ = ("_answered", "ask", "correlation", "peer", "room")
+    __slots__ = ("_answered", "_callbacks", "ask", "correlation", "peer", "room")
 
     def __init__(self, peer: Origin, correlation: int) -> None:
         self.peer = peer
         self.correlation = correlation
         self._answered = False
+        self._callbacks: tuple[Callable[[RemoteAsk], object], ...] = ()
         self.ask: OpenAsk | None = None
         self.room: Room | None = None
         """Set while the message waits for room in a mailbox."""
@@ -40,6 +43,17 @@ class RemoteAsk:
         if self.room is not None:  # An answered or expired ask stops waiting for room.
             self.room.set_result(False)
         self.peer.answered(self.correlation, self.ask, *answer)
+        if self._callbacks:
+            self.call_back()
+
+    def add_done_callback(self, function: Callable[[RemoteAsk], object]) -> None:
+        self._callbacks += (function,)
+
+    def call_back(self) -> None:
+        """The asker waits no longer: it has an answer, or its node is lost."""
+        callbacks, self._callbacks = self._callbacks, ()
+        for function in callbacks:
+            self.peer.soon(function, self)
 
 
 class Room:

@@ -128,6 +128,16 @@ class Remoting:
         if not await settled(self.clock, 2 * LINGER_SECONDS, [connection.gone for connection in connections]):
             log.error("connections do not end", count=len(connections))
 
+    def withdraw(self, correlation: int) -> None:
+        """Tell the node that has this ask, if any, that nobody waits for it any more."""
+        for peer in self.peers.values():
+            if correlation in peer.asked:
+                peer.withdraw(correlation)
+
+    def sending(self) -> bool:
+        """Whether messages for other nodes wait for credit."""
+        return any(peer.statistics().waiting for peer in self.peers.values())
+
     def statistics(self) -> RemotingStatistics:
         return RemotingStatistics(
             connections=len(self._connections),

@@ -19,10 +19,10 @@ Event = tuple[Any, ...]
 """``(OPENED, hello)``; ``(TELL, urgent, path, envelope, call, body, size)``;
 ``(ASK, urgent, path, envelope, trace, body, size, correlation, seconds)``; ``(REPLY, status, correlation, body)``;
 ``(WATCH, number, path)``; ``(UNWATCH, number)``; ``(DOWN, number, body)``; ``(GOODBYE, code, text)``;
-``(CREDIT,)``: the peer returned credit; ``(CHASE, body)``.
+``(CREDIT,)``: the peer returned credit; ``(CHASE, body)``; ``(WITHDRAW, correlation)``.
 """
 OPENED = 0
-LEAST_BYTES = {TELL: 8, ASK: 24, REPLY: 10, CREDIT: 5, wire.WATCH: 9, wire.UNWATCH: 9, wire.DOWN: 9}
+LEAST_BYTES = {TELL: 8, ASK: 24, REPLY: 10, CREDIT: 5, wire.WATCH: 9, wire.UNWATCH: 9, wire.DOWN: 9, wire.WITHDRAW: 9}
 """Minimum frame size by kind, without the length field."""
 
 
@@ -147,7 +147,7 @@ class Session:
         elif kind == wire.GOODBYE:
             refusal = decode_refusal(buffer[start + 1 : stop])
             events.append((kind, refusal.code, refusal.text))
-        elif kind in (wire.WATCH, wire.UNWATCH, wire.DOWN):
+        elif kind in (wire.WATCH, wire.UNWATCH, wire.DOWN, wire.WITHDRAW):
             _, _, number = wire.WATCH_HEAD.unpack_from(buffer, start - 4)
             events.append((kind, number, buffer[start + 9 : stop]))
         elif kind == wire.CHASE:

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from actors.remoting.errors import Violation
 
-HELLO, PROOF, REFUSE, PING, CREDIT, TELL, ASK, REPLY, WATCH, UNWATCH, DOWN, GOODBYE, CHASE = range(1, 14)
+HELLO, PROOF, REFUSE, PING, CREDIT, TELL, ASK, REPLY, WATCH, UNWATCH, DOWN, GOODBYE, CHASE, WITHDRAW = range(1, 15)
 
 FOREIGN = b"/"
 """Precedes the address of an actor on a third node, to which the receiver is to relay the message."""
@@ -58,7 +58,7 @@ def reply(status: int, correlation: int, body: bytes) -> bytes:
 
 
 def watch(kind: int, number: int, payload: bytes = b"") -> bytes:
-    """Encode a ``WATCH`` (with a path), ``UNWATCH`` or ``DOWN``."""
+    """Encode a ``WATCH`` (with a path), ``UNWATCH`` or ``DOWN``; or a ``WITHDRAW`` with a correlation ID."""
     return WATCH_HEAD.pack(9 + len(payload), kind, number) + payload
 
 

@@ -144,7 +144,11 @@ class Saga(StateMachine):
 
 def services(books: dict[str, dict[int, None]]) -> Supervisor:
     often = Intensity(restarts=1000, within=1.0)
-    specs = {"stock": (STOCK,), "card": (ORDERS, (7, 19)), "carrier": (ORDERS, (11,))}
+    specs: dict[str, tuple[int, tuple[int, ...]]] = {
+        "stock": (STOCK, ()),
+        "card": (ORDERS, (7, 19)),
+        "carrier": (ORDERS, (11,)),
+    }
     children = [
         child(Service, books[name], *specs[name], name=name, backoff=Backoff(0.001, 0.01, reset_seconds=0.1))
         for name in STEPS

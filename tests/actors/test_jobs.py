@@ -331,3 +331,25 @@ async def test_stored_jobs_need_a_name() -> None:
             await system.spawn(Jobs, child(Worker, []))
     with pytest.raises(ValueError, match="expected positive limits"):
         JobRules(attempts=0)
+
+
+async def test_a_stop_while_the_worker_of_a_job_starts_is_prompt_and_costs_no_attempt() -> None:
+    """SEMANTICS 23.7"""
+
+    class Nothing(Ask[None]):
+        pass
+
+    class Slow(Actor):
+        async def start(self) -> None:
+            await asyncio.sleep(2.0)
+
+        async def receive(self, message: Nothing) -> None:
+            pass
+
+    store, rules = MemoryStore(), JobRules(attempts=1)
+    async with System(store=store) as system:
+        await submit(await system.spawn(Jobs, Slow, PoolSize(0, 1), rules, name="jobs"), Nothing(), id="one")
+        await asyncio.sleep(1.0)
+    assert system.clock.monotonic() < 2.0
+    async with System(store=store) as system:
+        await Job(await system.spawn(Jobs, Slow, PoolSize(0, 1), rules, name="jobs"), "one", Nothing).result()

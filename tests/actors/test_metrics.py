@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
+from threading import get_ident
 from typing import Any
 
+import pytest
 from prometheus_client import CollectorRegistry, generate_latest
 
-from actors import Actor, Ask, Backoff, Mailbox, System, Tell, Trace, current, drop_newest
+from actors import Actor, Ask, Backoff, Mailbox, Node, System, Tell, Trace, current, drop_newest
 from actors.metrics import Metrics
 from tests.actors.cast import Add, Counter, Crash, Sleep, Total
 
@@ -106,3 +109,22 @@ async def test_counters_never_fall() -> None:
         assert (figure("handled_messages_total"), figure("restarts_total"), figure("actors")) == (4, 2, 1)
         await system.stop_actor(made[1])
         assert (figure("handled_messages_total"), figure("crashes_total"), figure("actors")) == (4, 2, None)
+
+
+@pytest.mark.real_loop
+async def test_a_scrape_in_another_thread_reads_the_tree_in_the_event_loop() -> None:
+    """SEMANTICS 20.5"""
+    threads: list[int] = []
+
+    class Observed(System):
+        def tree(self) -> Node:
+            threads.append(get_ident())
+            return super().tree()
+
+    system, registry = Observed(), CollectorRegistry()
+    registry.register(Metrics(system))
+    assert generate_latest(registry) == b""
+    async with system:
+        await system.spawn(Counter)
+        assert b'actors_actors{kind="Counter",system="local"} 1.0' in await asyncio.to_thread(generate_latest, registry)
+    assert threads == [get_ident()]

@@ -12,6 +12,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from actors import Actor, Ask, Ref, System, Tell, Trace, current
 from actors.spans import OpenTelemetrySpans
 from tests.actors.cast import Counter, CrashAsk, Relay
+from tests.actors.remoting.nodes import two_nodes
 
 TRACE_ID = "0af7651916cd43dd8448eb211c80319c"
 TRACEPARENT = f"00-{TRACE_ID}-b7ad6b7169203331-01"
@@ -117,3 +118,12 @@ async def test_a_span_outside_of_actors_begins_the_trace(
     assert sorted(map(str, names)) == ["first", "first", "request", "second"]
     traces = {span.context.trace_id for span in exporter.get_finished_spans() if span.context is not None}
     assert len(traces) == 1
+
+
+async def test_a_span_outside_of_actors_reaches_other_nodes(provider: TracerProvider) -> None:
+    """SEMANTICS 20.3"""
+    async with two_nodes() as (a, b):
+        a.spans = OpenTelemetrySpans(provider)
+        await b.spawn(Reporter, name="reporter")
+        with provider.get_tracer("test").start_as_current_span("request") as span:
+            assert f"{span.get_span_context().trace_id:032x}" in await a.ref("reporter", "b").ask(Where())

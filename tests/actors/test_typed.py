@@ -24,7 +24,7 @@ def errors_in(path: Path) -> Counter[tuple[int, str]]:
 
 def marked_in(path: Path) -> Counter[tuple[int, str]]:
     lines = enumerate(path.read_text().splitlines(), 1)
-    return Counter((number, line.split("# refused: ")[1]) for number, line in lines if "# refused: " in line)
+    return Counter((number, code) for number, line in lines for code in line.partition("# refused: ")[2].split())
 
 
 @pytest.mark.slow

@@ -17,9 +17,13 @@ from actors import (
     Limits,
     Mailbox,
     MailboxFull,
+    Router,
     StartFailed,
+    Subscribe,
     System,
     Tell,
+    Topic,
+    child,
     drop_oldest,
     fail,
     keep_latest,
@@ -163,3 +167,26 @@ async def test_a_node_that_runs_no_actors_of_others_says_so() -> None:
     async with two_nodes() as (a, _):
         with pytest.raises(StartFailed, match="the node 'b' runs no actors of others"):
             await a.spawn(Table, node="b")
+
+
+async def test_a_message_that_is_too_large_does_not_crash_a_router_or_topic_on_its_way() -> None:
+    """SEMANTICS 15.19"""
+    async with two(Limits(frame_bytes=1 << 16)) as (a, _):
+        table = await a.spawn(Table, node="b")
+        a.groups.join("tables", table)
+        router, topic = await a.spawn(Router, "tables"), await a.spawn(Topic)
+        await topic.ask(Subscribe(table))
+        with pytest.raises(FrameTooLarge):
+            await router.ask(Size(bytes(1 << 17)))
+        for ref in (router, topic):
+            for row in (Row(0, "x" * (1 << 17)), Row(1), Row(2, "x" * (1 << 17))):
+                await ref.tell(row)
+        await asyncio.sleep(1.0)
+        assert await table.ask(Rows()) == [1, 1]
+        assert (a.crashes, a.statistics().dead_letters) == (0, {"too large": 5})
+
+
+async def test_placing_a_spec_says_what_to_pass_instead() -> None:
+    async with two() as (a, _):
+        with pytest.raises(StartFailed, match="found a ChildSpec: pass the class or function"):
+            await a.spawn(child(Table), node="b")

@@ -4,7 +4,25 @@ from __future__ import annotations
 
 from typing import Any, assert_type
 
-from actors import Actor, ActorError, Ask, Context, Durable, Job, Ref, System, Tell, ask_many, submit
+from actors import (
+    Actor,
+    ActorError,
+    Ask,
+    Context,
+    Durable,
+    Job,
+    Jobs,
+    Keyed,
+    PoolSize,
+    Ref,
+    Supervisor,
+    System,
+    Tell,
+    ask_many,
+    child,
+    submit,
+    temporary,
+)
 
 
 class Add(Tell):
@@ -54,6 +72,27 @@ async def main() -> None:
         await anything.tell(Other())
         assert_type(await anything.ask(Names("a")), list[str])
         assert_type(await ask_many([counter, anything], Total()), list[int | ActorError])
+
+
+class Meter(Actor):
+    def __init__(self, room: str, factor: int = 1) -> None:
+        self.room, self.factor = room, factor
+
+    async def receive(self, message: Add | Total) -> int:
+        assert_type(await self.context.spawn(Meter, "cellar", restart=temporary), Sums)
+        return self.factor
+
+
+async def spawned(system: System) -> None:
+    assert_type(await system.spawn(Meter, "hall"), Sums)
+    assert_type(await system.spawn(Meter, "hall", 2, name="meter", parent=system.ref("house")), Sums)
+    assert_type(await system.spawn(lambda: Meter("hall", factor=2)), Sums)
+    assert_type(await system.spawn(child(Meter, "hall"), name="meter"), Sums)
+    assert_type(await system.spawn(Meter, node="worker"), Sums)  # The node's setup may supply arguments.
+    assert_type((await system.spawn(Keyed(Meter))).of("hall"), Sums)
+    assert_type((await system.spawn(Keyed(child(Meter, 2)))).of("hall"), Sums)
+    assert_type(await system.spawn(Supervisor(children=[child(Meter, "hall"), child(Counter)])), Ref[Any])
+    assert_type(await system.spawn(Jobs, child(Meter, "hall"), PoolSize()), Ref[Any])
 
 
 class Account(Actor):

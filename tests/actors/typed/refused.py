@@ -1,12 +1,12 @@
-"""Wrong uses of the API: mypy must report exactly the marked lines, each with the given error code.
+"""Wrong uses of the API: mypy must report exactly the marked lines, each with the given error codes.
 
 This file is never run.
 """
 
 from __future__ import annotations
 
-from actors import Ask, Context, Ref, System, child
-from tests.actors.typed.accepted import Add, Counter, Names, Other, Sums, Total
+from actors import Ask, Context, Keyed, Ref, System, child
+from tests.actors.typed.accepted import Add, Counter, Meter, Names, Other, Sums, Total
 
 
 async def another_message(counter: Sums) -> None:
@@ -44,8 +44,25 @@ async def no_such_thing(counter: Sums, context: Context) -> None:
     await counter.ask(Total(), "soon")  # refused: arg-type
     context.send_after("soon", Add(1))  # refused: arg-type
     context.send_after(1.0, Total())  # refused: arg-type
-    child(Counter, restart="always")  # refused: arg-type
+    child(Counter, restart="always")  # refused: call-overload call-arg
     System(seed="x")  # refused: arg-type
+
+
+async def the_ref_of_spawn(system: System, context: Context) -> None:
+    await (await system.spawn(Meter, "hall")).tell(Other())  # refused: arg-type
+    await (await context.spawn(Meter, "hall")).ask(Names("a"))  # refused: arg-type
+    await (await system.spawn(child(Meter, "hall"))).tell(Other())  # refused: arg-type
+    await (await system.spawn(Keyed(Meter))).of("hall").tell(Other())  # refused: arg-type
+    await (await system.spawn(Meter, "hall", node="worker")).tell(Other())  # refused: arg-type
+
+
+async def the_arguments_of_spawn(system: System, context: Context) -> None:
+    await system.spawn(Meter, 1)  # refused: arg-type
+    await system.spawn(Meter, "hall", 2, 3)  # refused: arg-type call-arg
+    await context.spawn(Counter, "hall")  # refused: arg-type
+    await system.spawn(Meter, "hall", restart="always")  # refused: call-overload
+    child(Meter, "hall", "twice")  # refused: arg-type call-arg
+    Keyed(Counter)  # refused: arg-type
 
 
 async def never_awaited(counter: Sums) -> None:

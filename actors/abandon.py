@@ -1,0 +1,47 @@
+"""Ends work whose result nobody waits for any more."""
+
+from __future__ import annotations
+
+import asyncio
+from types import TracebackType
+
+from actors.errors import Refused
+
+ABANDONED = "abandoned"
+"""The code of the refusal that such work ends with."""
+
+
+class Abandonable:
+    """An ``async with`` block that is cancelled by ``abandon``, and then raises ``Refused("abandoned")``."""
+
+    __slots__ = ("_inside", "_timeout", "abandoned")
+
+    def __init__(self) -> None:
+        self._timeout = asyncio.timeout(None)
+        self._inside = False
+        self.abandoned = False
+
+    def abandon(self) -> None:
+        """Cancel the block where it waits. One that has not begun does not begin; one that has ended is unaffected."""
+        if self._inside and not self.abandoned:
+            self._timeout.reschedule(0.0)
+        self.abandoned = True
+
+    async def __aenter__(self) -> None:
+        if self.abandoned:
+            raise _refusal()
+        await self._timeout.__aenter__()
+        self._inside = True
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        self._inside = False
+        try:
+            await self._timeout.__aexit__(kind, error, traceback)
+        except TimeoutError:
+            raise _refusal() from None
+
+
+def _refusal() -> Refused:
+    return Refused(ABANDONED, "the asker does not wait any more")

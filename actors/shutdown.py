@@ -1,0 +1,103 @@
+"""The end of a system: the signal that asks for it, the drain, and the stop of everything with a deadline."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from actors import current, lifecycle
+from actors.drain import drain
+from actors.exit import SHUTDOWN, SYSTEM_STOPS, Exit
+from actors.log import log
+
+if TYPE_CHECKING:
+    import signal
+
+    from actors.cell import Cell
+    from actors.remoting.remoting import Remoting
+    from actors.signals import Signals
+    from actors.worker import Workers
+
+
+class Shutdown:
+    """Stops the system of ``root``, once."""
+
+    def __init__(self, root: Cell, workers: Workers, remoting: Remoting, seconds: float) -> None:
+        self._system = root.system
+        self._root = root
+        self._workers = workers
+        self._remoting = remoting
+        self._seconds = seconds
+        self._draining: asyncio.Task[bool] | None = None
+        self._done: asyncio.Future[None] | None = None  # from the beginning of the stop on
+        self._signals: Signals | None = None
+
+    async def until_signal(self) -> signal.Signals | None:
+        """Wait for the first signal, or for the end of the stop."""
+        from actors.signals import Signals  # needed only here
+
+        if self._signals is None:
+            if self._done is not None and self._done.done():
+                return None
+            self._signals = Signals(self._system.loop, lambda: self._draining and self._draining.cancel())
+        return await asyncio.shield(self._signals.first)
+
+    async def until_done(self) -> None:
+        """Wait for a stop that has begun."""
+        if self._done is not None and not self._done.done():
+            await asyncio.shield(self._done)
+
+    async def run(self, drain_seconds: float) -> None:
+        """Drain and stop, unless that has begun. A caller that is cancelled during the drain goes on to the stop."""
+        system = self._system
+        if self._done is not None:
+            return
+        cell = current.actor.get()
+        if cell is not None and cell.system is system and asyncio.current_task() in (cell.worker, *(cell.tasks or ())):
+            context = system.context.copy()  # The stop would cancel the calling task, and those of ``create_task``.
+            self._task = system.loop.create_task(self.run(drain_seconds), name="stop for an actor", context=context)
+            return
+        done = self._done = system.loop.create_future()
+        try:
+            try:
+                if drain_seconds > 0:
+                    await self._drain(drain_seconds)
+            finally:
+                await self._stop()
+        finally:
+            done.set_result(None)
+            signals, self._signals = self._signals, None
+            if signals is not None:
+                signals.close()
+
+    async def _drain(self, seconds: float) -> None:
+        draining = self._draining = self._system.create_task(
+            drain(self._root, seconds, self._remoting.sending), "drain"
+        )
+        try:
+            await asyncio.wait([draining])
+        finally:
+            draining.cancel()
+        if draining.cancelled() or not draining.result():
+            log.warning("the system stops before its actors have finished", system=self._system.name)
+
+    async def _stop(self) -> None:
+        system, seconds = self._system, self._seconds
+        system._close()
+        stopping = system.create_task(lifecycle.stop(self._root), "stop the system")
+        if not await lifecycle.settled(system.clock, seconds, [stopping]):
+            log.error("the system did not stop in time", system=system.name, after_seconds=seconds)
+        if system.journal is not None:
+            closing = system.create_task(system.journal.close(), "close the store")
+            if not await lifecycle.settled(system.clock, seconds, [closing]):
+                log.error("the store did not close in time", system=system.name, after_seconds=seconds)
+        for task in list(system._tasks):
+            task.cancel()
+        await self._workers.stop()
+        await asyncio.gather(*system._tasks, return_exceptions=True)
+        if not self._root.is_dead():
+            await lifecycle.settled(system.clock, lifecycle.CANCEL_GRACE_SECONDS, lifecycle.abort(self._root))
+        await self._remoting.stop()
+        for correlation in list(system.asks.waiting):  # Their deadlines end with the system.
+            system.answer_down(correlation, self._root, Exit(SHUTDOWN, SYSTEM_STOPS))
+        system.asks.stop()

@@ -1,0 +1,36 @@
+"""SIGTERM and SIGINT for a program that consists of a system: the first ends its wait, the second its drain."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+from collections.abc import Callable
+
+SIGNALS = (signal.SIGTERM, signal.SIGINT)
+
+
+class Signals:
+    """Handles the signals from its creation until ``close``. Only the main thread can create it."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, again: Callable[[], object]) -> None:
+        self._loop = loop
+        self._again = again
+        self._before = {number: signal.getsignal(number) for number in SIGNALS}
+        self.first: asyncio.Future[signal.Signals | None] = loop.create_future()
+        for number in SIGNALS:
+            loop.add_signal_handler(number, self._received, number)
+
+    def _received(self, number: signal.Signals) -> None:
+        if self.first.done():
+            self._again()
+        else:
+            self.first.set_result(number)
+
+    def close(self) -> None:
+        """Restore the earlier handlers."""
+        for number, handler in self._before.items():
+            self._loop.remove_signal_handler(number)
+            if handler is not None:
+                signal.signal(number, handler)
+        if not self.first.done():
+            self.first.set_result(None)
