@@ -2,7 +2,8 @@
 
 The system runs as long as the application. Each visitor's cart is an actor, created by the first request and stopped
 after being idle for a while. Concurrent requests for a cart are handled one after the other. The carts are kept in an
-SQLite file, so that no item that a visitor was told of is lost, whatever ends the process.
+SQLite file, so that no item that a visitor was told of is lost, whatever ends the process. Each open
+websocket is an actor, too, which shows the cart whenever it changes.
 """
 
 from __future__ import annotations
@@ -10,21 +11,29 @@ from __future__ import annotations
 import asyncio
 import tempfile
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import httpx
-from fastapi import FastAPI, HTTPException, Request
+from fastapi import FastAPI, HTTPException, Request, WebSocket, WebSocketDisconnect
 
-from actors import Actor, Ask, Durable, Keyed, Refused, System
+from actors import Actor, Ask, Durable, Keyed, Mailbox, Ref, Refused, System, Tell, drop_oldest, temporary
 
 IDLE_SECONDS = 600.0
 MOST = 5
-"""An item in a cart and its quantity."""
+"""The largest quantity of one thing in a cart."""
 
 
 class Put(Ask[dict[str, int]]):
     thing: str
+
+
+class Refresh(Tell):
+    """Show the cart on all screens of its visitor."""
+
+
+class Show(Tell):
+    things: dict[str, int]
 
 
 class Cart(Actor):
@@ -33,16 +42,33 @@ class Cart(Actor):
     def __init__(self, visitor: str) -> None:
         self.visitor = visitor
 
-    async def receive(self, message: Put) -> dict[str, int]:
-        if self.things.get(message.thing, 0) >= MOST:
-            raise Refused("too many", f"at most {MOST} of {message.thing}")
-        self.things[message.thing] = self.things.get(message.thing, 0) + 1
+    async def receive(self, message: Put | Refresh) -> dict[str, int]:
+        if isinstance(message, Put):
+            if self.things.get(message.thing, 0) >= MOST:
+                raise Refused("too many", f"at most {MOST} of {message.thing}")
+            self.things[message.thing] = self.things.get(message.thing, 0) + 1
+        if screens := self.context.system.groups.members(f"screens of {self.visitor}"):
+            await self.context.commit()  # Unlike the reply, messages do not wait for the disk.
+            for screen in screens:
+                await screen.tell(Show(self.things))
         return self.things
+
+
+class Screen(Actor):
+    """Writes to one websocket, so that a slow browser delays nobody else."""
+
+    def __init__(self, socket: WebSocket) -> None:
+        self.socket = socket
+
+    async def receive(self, message: Show) -> None:
+        with suppress(WebSocketDisconnect):
+            await self.socket.send_json(message.things)
 
 
 @asynccontextmanager
 async def lifespan(app: FastAPI) -> AsyncIterator[None]:
-    async with System("shop", store=app.state.file) as system:
+    async with System("shop", store=app.state.file, drain_seconds=10.0) as system:
+        app.state.system = system
         app.state.carts = await system.spawn(Keyed(Cart, IDLE_SECONDS), name="carts")
         yield
 
@@ -53,11 +79,25 @@ app.state.file = "shop.db"
 
 @app.post("/carts/{visitor}/{thing}")
 async def put(visitor: str, thing: str, request: Request) -> dict[str, int]:
+    carts: Ref[Put] = request.app.state.carts
     try:
-        result: dict[str, int] = await request.app.state.carts.of(visitor).ask(Put(thing))
+        return await carts.of(visitor).ask(Put(thing))
     except Refused as refusal:
         raise HTTPException(409, str(refusal)) from refusal
-    return result
+
+
+@app.websocket("/carts/{visitor}")
+async def follow(visitor: str, socket: WebSocket) -> None:
+    system: System = socket.app.state.system
+    await socket.accept()
+    screen = await system.spawn(Screen, socket, restart=temporary, mailbox=Mailbox(1, drop_oldest))
+    try:
+        system.groups.join(f"screens of {visitor}", screen)
+        await socket.app.state.carts.of(visitor).tell(Refresh())
+        async for _ in socket.iter_text():  # until the browser leaves
+            pass
+    finally:
+        await system.stop_actor(screen)
 
 
 @asynccontextmanager

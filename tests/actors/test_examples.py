@@ -18,6 +18,8 @@ SAID = {
     "saga": "stock, card and carrier agree, after ",
     "web": "ann put 5 pears, 2 were too many; bob has {'apple': 1}",
 }
+SERVERS = {"devices", "meter"}
+"""They run until they are stopped, by test_services.py."""
 
 
 def run(name: str) -> str:
@@ -42,4 +44,4 @@ def test_the_crawler_keeps_to_its_rate() -> None:
 
 def test_each_example_is_run() -> None:
     programs = {path.stem for path in (ROOT / "examples/actors").glob("*.py") if "__main__" in path.read_text()}
-    assert programs == set(SAID)
+    assert programs == {*SAID, *SERVERS}
