@@ -290,8 +290,12 @@ class DockerRuntime:
 
     async def stop_sandbox(self, pod_uid: str) -> None:
         for shown in await self._shown(f"{POD_UID}={pod_uid}"):
-            if reading.is_sandbox(shown["Config"]["Labels"]):
+            if not reading.is_sandbox(shown["Config"]["Labels"]):
+                continue
+            if not self._is_podman:
                 await self._remove(shown)
+            elif shown["State"]["Running"]:  # Podman removes no container whose namespaces others have joined.
+                await self.kill_container(shown["Id"])
 
     async def _remove(self, shown: reading.Shown) -> None:
         if reading.is_sandbox(shown["Config"]["Labels"]):
@@ -308,7 +312,7 @@ class DockerRuntime:
         return await open_localhost(self._docker, (await self._sandbox(pod_uid))["Id"], port)
 
     async def _sandbox(self, pod_uid: str) -> reading.Shown:
-        for shown in await self._shown(f"{POD_UID}={pod_uid}"):
+        for shown in reversed(await self._shown(f"{POD_UID}={pod_uid}")):
             if reading.is_sandbox(shown["Config"]["Labels"]):
                 return shown
         raise NoSuchContainer(f"the sandbox of pod {pod_uid}")
