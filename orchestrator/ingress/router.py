@@ -84,8 +84,11 @@ class Router(Actor):
             await self._update()
 
     async def _create_class(self) -> None:
+        """It is the default unless another class is: of several, the newest would get the Ingresses without a class."""
+        classes = await self._informers.synced(INGRESSCLASSES)
+        taken = any(view.annotations.get(DEFAULT) == "true" for view in classes.list())
         made: Object = {
-            "metadata": {"name": CLASS, "annotations": {DEFAULT: "true"}},
+            "metadata": {"name": CLASS, "annotations": {DEFAULT: "false" if taken else "true"}},
             "spec": {"controller": CONTROLLER},
         }
         try:

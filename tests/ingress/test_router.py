@@ -1,0 +1,29 @@
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import pytest
+
+from actors import Ref, child
+from orchestrator.client.informers import Informers
+from orchestrator.client.kinds import INGRESSCLASSES
+from orchestrator.client.recorder import Recorder
+from orchestrator.ingress.router import CLASS, DEFAULT, Router
+from tests.controllers.served import served
+
+
+@pytest.mark.parametrize(("other", "own"), [("false", "true"), ("true", "false")])
+async def test_the_class_is_the_default_unless_another_one_is(other: str, own: str) -> None:
+    async with served() as s:
+
+        async def spawn(factory: Callable[[], Any], name: str) -> Ref[Any]:
+            return await s.system.spawn(child(factory), name=name)
+
+        metadata = {"name": "nginx", "annotations": {DEFAULT: other}}
+        await s.client.create(INGRESSCLASSES, {"metadata": metadata, "spec": {"controller": "k8s.io/ingress-nginx"}})
+        parts = (s.client, Informers(s.client, spawn), Recorder(s.system.ref("events")))
+        await spawn(partial(Router, *parts, ["127.0.0.1"], lambda: (b"", b"")), "router")
+        await s.settle()
+        assert (await s.client.get(INGRESSCLASSES, CLASS))["metadata"]["annotations"] == {DEFAULT: own}
