@@ -6,6 +6,7 @@ import http.client
 import socket
 import ssl
 import subprocess
+import sys
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,6 +17,8 @@ from cryptography import x509
 from cryptography.x509.oid import NameOID
 
 from tests.e2e.daemon import Daemon
+from tests.e2e.space import Space
+from tests.e2e.workloads import pod, service, shell
 
 pytestmark = pytest.mark.e2e
 ROOT = Path(__file__).parents[2]
@@ -139,3 +142,39 @@ def test_two_load_balancers_may_have_the_same_port(daemon: Daemon) -> None:
     assert len(set(found)) == 2
     for one in found:
         assert daemon.wait("an answer", lambda one=one: ask(one, 80)[0] == 200)
+
+
+SINK = """
+import http.server, os
+class Sink(http.server.BaseHTTPRequestHandler):
+    def do_PUT(self):
+        wanted, count = int(self.headers["Content-Length"]), 0
+        while count < wanted and (data := self.rfile.read(min(wanted - count, 2**20))):
+            count += len(data)
+        self.wfile.write(b"HTTP/1.0 200 OK\\r\\n\\r\\n%d" % count)
+http.server.HTTPServer((os.environ["POD_IP"], 8080), Sink).serve_forever()
+"""
+
+
+def peak_bytes(pid: int) -> int:
+    return int(Path(f"/proc/{pid}/status").read_text().partition("VmHWM:")[2].split()[0]) * 1024
+
+
+def test_an_upload_of_a_gigabyte_takes_no_memory(space: Space) -> None:
+    probe = {"tcpSocket": {"port": 8080}, "periodSeconds": 1}
+    address = {"name": "POD_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}
+    sink = shell("process", f'exec {sys.executable} -c "$0"', readinessProbe=probe, env=[address], args=[SINK])
+    space.apply(pod("sink", sink), service("sink", ports=[{"port": 80, "targetPort": 8080}]))
+    space("create", "ingress", "sink", "--rule=sink.test/=sink:80")
+    space.ready("sink")
+    [found] = space.wait("the status", lambda: space.json("get", "ingress/sink")["status"]["loadBalancer"]["ingress"])
+    url = f"http://{found['ip']}:{found.get('ports', [{'port': 80}])[0]['port']}/"
+
+    def upload(megabytes: int) -> str:
+        headers = {"Host": "sink.test", "Content-Length": str(megabytes * 2**20)}
+        return httpx.put(url, content=[bytes(2**20)] * megabytes, headers=headers, timeout=60, trust_env=False).text
+
+    space.wait("the endpoint", lambda: upload(0) == "0")
+    before = peak_bytes(space.daemon.record().pid)
+    assert upload(1024) == str(2**30)
+    assert peak_bytes(space.daemon.record().pid) - before < 32 * 2**20

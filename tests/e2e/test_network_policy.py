@@ -13,6 +13,7 @@ import pytest
 
 from orchestrator.composition.owners import owner
 from tests.e2e import workloads
+from tests.e2e.conftest import RUNTIMES
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
 from tests.e2e.space import Space
@@ -209,8 +210,13 @@ def tables() -> list[str]:
     return [line.split()[-1] for line in listed.stdout.splitlines()]
 
 
-def test_policies_hold_between_processes(newest_kubectl: Path, tmp_path: Path) -> None:
-    one = Daemon(tmp_path, "process", newest_kubectl)
+@pytest.mark.parametrize("other", ["process", "cri"] if "cri" in RUNTIMES else ["process"])
+def test_policies_hold_on_other_runtimes(
+    other: str, newest_kubectl: Path, tmp_path: Path, request: pytest.FixtureRequest
+) -> None:
+    if other == "cri":
+        request.getfixturevalue("containerd")
+    one = Daemon(tmp_path, other, newest_kubectl)
     one.up()
     try:
         field = Field(one)
