@@ -329,10 +329,12 @@ def _has_docker(config: ClusterConfig) -> bool:
 
 
 def _warn_of_missing_container(config: ClusterConfig, *, reachable: bool) -> None:
-    if config.listen is None:
+    if config.listen is None and not config.node_name:
         return  # an embedded cluster
     if _has_docker(config):
-        remedy = "run the daemon as root, or create the cluster again with an engine of this machine"
+        remedy = "run the daemon as root"
+        if not config.member and not config.node_name:
+            remedy += ", or reset the cluster; it needs an engine of this machine and a free range"
         log.warning("pods reach neither Services nor DNS", range=config.service_cidr, remedy=remedy)
     elif not reachable and is_contained(config):
         log.warning("the addresses of Services need Docker, with which they were chosen", range=config.service_cidr)
