@@ -12,9 +12,10 @@ from orchestrator.cli.terminal import CommandError
 from orchestrator.daemon import datadir
 
 MADE = (
-    *("nftables", "network", "joined"),
+    *("nftables", "joined"),
     *("store", "pki", "pods", "volumes", "claims", "nodes", "kubeconfig", "daemon.json", "daemon.log", "identity"),
     *("service-range", "history", members.FOUNDERS, members.JOIN),
+    "network",  # Last: after a failure it tells the next attempt that the engine can delete what is left.
 )
 """The files and folders that a cluster creates in its data directory."""
 

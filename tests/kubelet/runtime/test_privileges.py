@@ -52,7 +52,7 @@ async def test_only_an_engine_that_lacks_a_capability_gets_other_settings(
     error: str, privileged: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def run_tool(docker: Any, command: list[str], **named: Any) -> ExecResult:
-        if error and named:
+        if error and "Privileged" in named["host"]:
             raise RuntimeFailure("ToolFailed", error)
         return ExecResult(0, b"000001fffeffffff\n")
 

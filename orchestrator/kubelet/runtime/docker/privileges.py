@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.kubelet.runtime.docker.tool import run_tool
+from orchestrator.kubelet.runtime.docker.tool import ALL_PROCESSES, run_tool
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ async def find_withheld(docker: aiodocker.Docker) -> tuple[str, ...] | None:
     except RuntimeFailure as failure:
         if REFUSED not in failure.message:
             return None
-        held = (await run_tool(docker, BOUNDING_SET)).output.strip()
+        held = (await run_tool(docker, BOUNDING_SET, host=ALL_PROCESSES)).output.strip()
         if not held:
             raise RuntimeFailure(
                 "CreateContainerError", f"this machine withholds capabilities: {failure.message}"

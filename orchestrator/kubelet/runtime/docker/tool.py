@@ -26,8 +26,11 @@ SYSTEM = ("/bin", "/lib", "/lib32", "/lib64", "/usr", "/nix", "/gnu")
 """The directories of a machine that its programs need; no distribution has all of them."""
 TOOL_SECONDS = 60.0
 NOTHING: Mapping[str, Any] = {}
+ALL_PROCESSES: Mapping[str, Any] = {"PidMode": "host"}
+"""For tools that need to see the processes of the machine. Rootless Docker 20.10 cannot start these."""
 KILL = 'grep -q "$1" "/proc/$2/cgroup" && { kill -s KILL -- "-$2" || kill -s KILL "$2"; }'
 """Kills process $2 and its group if the process is in container $1."""
+KILL_INSIDE = 'kill -s KILL -- "-$1" || kill -s KILL "$1"'
 REGROUP = 'chgrp -hR "$2" "$1" && chmod -R "ug+$3" "$1" && find "$1" -type d -exec chmod ug+x,g+s {} +'
 """Gives all below $1 to group $2 with the permissions $3, as ``fsGroup`` requires. It follows no links."""
 
@@ -35,7 +38,7 @@ REGROUP = 'chgrp -hR "$2" "$1" && chmod -R "ug+$3" "$1" && find "$1" -type d -ex
 async def run_tool(
     docker: aiodocker.Docker, command: list[str], *, folder: Path | None = None, host: Mapping[str, Any] = NOTHING
 ) -> ExecResult:
-    """Run ``command`` to its end. It sees all processes, and ``folder`` as its only writable directory.
+    """Run ``command`` to its end. ``folder`` is its only writable directory.
 
     ``host`` are further settings of the engine's ``HostConfig``. Raises ``RuntimeFailure``.
     """
@@ -44,7 +47,6 @@ async def run_tool(
         mounts.append(mount(str(folder), read_only=False))
     settings = {
         "NetworkMode": "none",
-        "PidMode": "host",
         "UsernsMode": "host",
         "Mounts": mounts,
         "SecurityOpt": ["apparmor=unconfined"],
@@ -71,8 +73,27 @@ def mount(path: str, *, read_only: bool = True) -> dict[str, Any]:
 
 async def end_program(docker: aiodocker.Docker, container_id: str, pid: int) -> None:
     """Kill a program that was started by exec, and what it started. ``pid`` is its number on the engine's machine."""
-    if not await asyncio.to_thread(_killed_here, container_id, pid):
-        await run_tool(docker, ["/bin/sh", "-c", KILL, "kill", container_id, str(pid)])
+    if await asyncio.to_thread(_killed_here, container_id, pid):
+        return
+    if inner := await asyncio.to_thread(_number_inside, container_id, pid):
+        joined = {"PidMode": f"container:{container_id}"}
+        await run_tool(docker, ["/bin/sh", "-c", KILL_INSIDE, "kill", inner], host=joined)
+    else:
+        await run_tool(docker, ["/bin/sh", "-c", KILL, "kill", container_id, str(pid)], host=ALL_PROCESSES)
+
+
+def _number_inside(container_id: str, pid: int) -> str:
+    """The number that a program of exec has in its container; "" if this is not the engine's machine.
+
+    Rootless containers may have no control groups. But the parent is the container's shim, whose arguments name it.
+    """
+    try:
+        lines = Path(f"/proc/{pid}/status").read_text().splitlines()
+        status = {name: value.split() for name, _, value in (line.partition(":") for line in lines)}
+        parent = Path(f"/proc/{status['PPid'][0]}/cmdline").read_bytes()
+        return status["NSpid"][-1] if container_id.encode() in parent.split(b"\0") else ""
+    except (OSError, KeyError):
+        return ""
 
 
 def is_here(container_id: str, pid: int) -> bool:
@@ -107,7 +128,7 @@ async def regroup(docker: aiodocker.Docker, folder: Path, group: int, *, read_on
     """Give a volume to the ``fsGroup`` of a pod, with the files of all users. Raises ``RuntimeFailure``."""
     folder = await asyncio.to_thread(folder.resolve)
     command = ["/bin/sh", "-c", REGROUP, "regroup", str(folder), str(group), "r" if read_only else "rw"]
-    done = await run_tool(docker, command, folder=folder, host={"PidMode": ""})
+    done = await run_tool(docker, command, folder=folder)
     if done.code:
         raise RuntimeFailure("FailedMount", f"chgrp, chmod or find ended with {done.code}")
 
