@@ -44,7 +44,8 @@ class Authenticate(Ask[Authenticated]):
 class PastVersion(msgspec.Struct, frozen=True, array_like=True):
     """``by``: the user or the component that wrote it. ``at``: Unix seconds; 0: not recorded.
 
-    ``deleted``: it was deleted then, and ``object`` is what it was until then.
+    ``deleted``: it was deleted then, and ``object`` is what it was until then. ``cause``: the revision of the change to
+    which the writer reacted; 0: none. ``created``: the revision that created the object.
     """
 
     revision: int
@@ -52,6 +53,8 @@ class PastVersion(msgspec.Struct, frozen=True, array_like=True):
     object: dict[str, Any]
     at: float = 0.0
     deleted: bool = False
+    cause: int = 0
+    created: int = 0
 
 
 class History(msgspec.Struct, frozen=True, array_like=True):
@@ -76,6 +79,39 @@ class ReadHistory(Ask[History]):
     """Whether versions in which only the status changed are included."""
     before: int = 0
     """Only versions before this revision are returned; 0 returns all."""
+
+
+class PastChange(msgspec.Struct, frozen=True, array_like=True):
+    """One change without its contents. ``verb``: created, changed or deleted. The others as in ``PastVersion``."""
+
+    revision: int
+    at: float
+    by: str
+    verb: str
+    kind: str
+    target: Target
+
+
+class Timeline(msgspec.Struct, frozen=True, array_like=True):
+    """``changes`` are in order, the newest first. ``next``: there may be older ones before this revision; 0: none."""
+
+    changes: list[PastChange]
+    next: int = 0
+
+
+class ReadTimeline(Ask[Timeline]):
+    """Read the newest ``limit`` changes between the revisions ``after`` and ``before`` (0: now), both excluded.
+
+    Only those of objects that ``identity`` may read. ``namespace`` "": of all objects. ``components`` False: without
+    what controllers, the scheduler and kubelets wrote.
+    """
+
+    identity: Identity
+    namespace: str = ""
+    after: int = 0
+    before: int = 0
+    limit: int = 100
+    components: bool = True
 
 
 class FoundMoment(msgspec.Struct, frozen=True, array_like=True):
@@ -111,9 +147,10 @@ class SessionOpened(msgspec.Struct, frozen=True, array_like=True):
 
 
 class OpenSession(Ask[SessionOpened]):
-    """Exchange the code of a link for a token."""
+    """Exchange the code of a link for a token. ``tab``: as in ``Sessions.open``."""
 
     code: str
+    tab: str = ""
 
 
 class Authorized(msgspec.Struct, frozen=True, array_like=True):

@@ -49,6 +49,7 @@ from orchestrator.apiserver.door_messages import (
     MakeLink,
     OpenSession,
     ReadHistory,
+    ReadTimeline,
     Report,
 )
 from orchestrator.apiserver.endpoint_reconciler import RECONCILE_SECONDS, EndpointReconciler
@@ -67,6 +68,7 @@ from orchestrator.apiserver.reads.history import read_history
 from orchestrator.apiserver.reads.list import list_objects
 from orchestrator.apiserver.reads.measured import Measurements
 from orchestrator.apiserver.reads.past import PastStorage, find_moment
+from orchestrator.apiserver.reads.timeline import read_timeline
 from orchestrator.apiserver.reads.watch import watch
 from orchestrator.apiserver.retention import EventLeases
 from orchestrator.apiserver.special.allocator import Allocator
@@ -339,6 +341,10 @@ class ApiServer(Actor):
             case ReadHistory():
                 return self.context.later(
                     read_history(self._storage, self._recorder, self._authorizer, self._kinds, message)
+                )
+            case ReadTimeline():
+                return self.context.later(
+                    read_timeline(self._storage, self._recorder, self._authorizer, self._kinds, message)
                 )
             case FindPast():
                 return self.context.later(find_moment(self._recorder, message.text, self.context.clock.time()))

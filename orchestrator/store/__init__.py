@@ -8,7 +8,7 @@ It owns the keys, their revisions and the watches, and knows no Kubernetes kinds
 - ``member``, ``confirming``, ``requests``, ``replies``: pending proposals, reads and retries of one member
 - ``replica``: the group commit and the member's copy of the state
 - ``machine``, ``directory``, ``history``, ``packed``, ``fields``, ``leases``, ``compare``: the state machine
-- ``reading``, ``causes``, ``since``, ``retention``, ``deadlines``: reads, limits of the history, expiry of leases
+- ``reading``, ``causes``, ``since``, ``recent``, ``retention``, ``deadlines``: reads, limits of the history, leases
 - ``watch``, ``audience``, ``views``: from a committed change to the watchers' frames
 - ``group``, ``wire``, ``notices``, ``shipping``, ``membership``, ``reconfiguring``: several members
 - ``log``, ``sqlite_log``, ``memory_log``, ``sealing``: the interface of the log, its two forms, and encryption

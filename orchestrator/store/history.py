@@ -124,6 +124,16 @@ class History:
             found.append(following)
         return found[::-1]
 
+    def changes(self, key: str, live: Value | None) -> Iterator[Record]:
+        """The changes of ``key``, the newest first. The last one has no time and cause if it is compacted."""
+        values = {value.mod_revision: value for value in (*self.values(key), *([live] if live else ()))}
+        for revision in sorted({*values, *self._chain(key)}, reverse=True):
+            found = self._find(revision, key) if revision > self.compacted else None
+            if found is not None:
+                yield self._whole(found) if isinstance(found, Row) else found
+            elif revision in values:
+                yield Record(revision, 0, False, values[revision], None, b"")
+
     def at(self, key: str, revision: int, live: Value | None) -> Value | None:
         """The value of ``key`` at ``revision``, which is not before ``compacted``. ``live``: the current value."""
         if live is not None and live.mod_revision <= revision:

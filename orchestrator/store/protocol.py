@@ -437,6 +437,27 @@ class Committed(msgspec.Struct, frozen=True, array_like=True, gc=False):
     value: Value
 
 
+class Versions(Ask[list[Committed]]):
+    """The last ``limit`` changes of ``key`` before the revision ``before`` (0: all), the newest first.
+
+    The last one may lack time and cause: it is older than the kept history, but was still the current value.
+    """
+
+    key: str
+    before: int = 0
+    limit: int = 100
+
+
+class Until(Ask[list[Committed]]):
+    """The last changes of all keys up to ``revision``, the newest first: some hundred at most, none if none is kept.
+
+    Only those after the revision ``after``. A transaction is never split.
+    """
+
+    revision: int
+    after: int = 0
+
+
 class SinceReply(msgspec.Struct, frozen=True, array_like=True):
     revision: int
     """The store's current revision."""

@@ -54,12 +54,15 @@ from orchestrator.store.protocol import (
     StatusReply,
     StoreStatus,
     Txn,
+    Until,
     Unwatch,
+    Versions,
     Watch,
     WatchCredit,
     WatchReply,
 )
 from orchestrator.store.reading import Unreadable, check_revision, get, read
+from orchestrator.store.recent import recent
 from orchestrator.store.reconfiguring import Reconfiguring
 from orchestrator.store.replica import ALONE, Replica
 from orchestrator.store.replies import applied, into, kept_alive
@@ -190,6 +193,8 @@ class Store(Actor):
                 return causes(self._replica.machine, revision)
             case Changed(key=key, limit=limit):
                 return changed(self._replica.machine, key, limit)
+            case Versions() | Until():
+                return recent(self._replica.machine, message)
             case Since():
                 return self._read(message)
             case Down(ref=ref):

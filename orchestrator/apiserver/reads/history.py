@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 import msgspec
 
@@ -18,8 +18,8 @@ from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import STORE_SECONDS, Storage
 from orchestrator.apiserver.versions import form_of, read_as
 from orchestrator.client.protocol import Verb
-from orchestrator.store.archive.protocol import UNUSABLE, Versions
-from orchestrator.store.protocol import Causes, Changed, Committed, Parts, Step
+from orchestrator.store.archive.protocol import UNUSABLE
+from orchestrator.store.protocol import Committed, Until, Versions
 
 MAX_VERSIONS = 200
 MAX_SEARCHED = 2_000
@@ -31,16 +31,6 @@ KEPT_BY_SERVER = ("generation", "managedFields", "resourceVersion")
 
 _cause = msgspec.msgpack.Decoder(tuple[str, str, int]).decode
 _metadata = msgspec.msgpack.Decoder(dict[str, Any]).decode
-
-
-class Written(NamedTuple):
-    """One version of an object. ``at``: Unix milliseconds; 0: not recorded."""
-
-    revision: int
-    at: int
-    by: str
-    deleted: bool
-    parts: Parts
 
 
 async def read_history(
@@ -60,7 +50,7 @@ async def read_history(
     chosen = Chosen(min(asked.limit, MAX_VERSIONS), status=asked.status)
     before, searched = asked.before, 0
     while not chosen.full and searched < MAX_SEARCHED:
-        page = await _page(storage.store, recorder, key, before)
+        page = await ask_history(storage.store, recorder, Versions(key, before, PAGE))
         chosen.take(page)
         if len(page) < PAGE:
             before = 0
@@ -79,12 +69,12 @@ class Chosen:
     def __init__(self, limit: int, *, status: bool) -> None:
         self._limit = limit
         self._status = status
-        self._found: list[Written] = []
+        self._found: list[Committed] = []
         self._meaning: object = None
         """The last version in ``_found`` without its status."""
 
     @property
-    def versions(self) -> list[Written]:
+    def versions(self) -> list[Committed]:
         return self._found[: self._limit]
 
     @property
@@ -92,7 +82,7 @@ class Chosen:
         """One more than ``limit`` is needed: an older version could still replace the last one."""
         return len(self._found) > self._limit
 
-    def take(self, versions: Sequence[Written]) -> None:
+    def take(self, versions: Sequence[Committed]) -> None:
         for version in versions:
             if self.full:
                 return
@@ -103,37 +93,36 @@ class Chosen:
             self._meaning = meaning
 
 
-def _meaning(version: Written) -> object:
-    metadata, _, rest = version.parts
+def _meaning(version: Committed) -> object:
+    metadata, _, rest = version.value.parts
     kept = {name: value for name, value in _metadata(metadata).items() if name not in KEPT_BY_SERVER}
     return version.deleted, kept, rest
 
 
-async def _page(store: Ref[Any], recorder: Ref[Any] | None, key: str, before: int) -> list[Written]:
-    """The next versions of ``key`` before the revision ``before`` (0: all), the newest first."""
+async def ask_history(store: Ref[Any], recorder: Ref[Any] | None, query: Versions | Until) -> list[Committed]:
+    """The answer of the recorder; that of the store if nothing is recorded."""
+    found: list[Committed]
     if recorder is not None:
         try:
-            changes: list[Committed] = await recorder.ask(Versions(key, before, PAGE), STORE_SECONDS)
+            found = await recorder.ask(query, STORE_SECONDS)
         except Refused as refused:
             if refused.code != UNUSABLE:
                 raise
         else:
-            return [
-                Written(each.revision, each.at, _author(each.cause), each.deleted, each.value.parts) for each in changes
-            ]
-    values = await store.ask(Changed(key, MAX_VERSIONS), STORE_SECONDS)
-    page = []
-    for revision, parts in [each for each in reversed(values) if not before or each[0] < before][:PAGE]:
-        steps: list[Step] = await store.ask(Causes(revision), STORE_SECONDS)
-        page.append(Written(revision, 0, steps[0].actor if steps else "", False, parts))
-    return page
+            return found
+    found = await store.ask(query, STORE_SECONDS)
+    return found
 
 
-def _author(cause: bytes) -> str:
-    return _cause(cause)[0] if cause else ""
+def origin_of(change: Committed) -> tuple[str, int]:
+    """Who wrote the change, and the revision to which they reacted."""
+    actor, _, revision = _cause(change.cause) if change.cause else ("", "", 0)
+    return actor, revision
 
 
-def _shown(resource: Resource, version: Written) -> PastVersion:
-    metadata, status, rest = version.parts
+def _shown(resource: Resource, version: Committed) -> PastVersion:
+    metadata, status, rest = version.value.parts
     obj = read_as(form_of(resource), Encoded(metadata, status, rest, version.revision)).decode()
-    return PastVersion(version.revision, version.by, obj, version.at / 1000, version.deleted)
+    by, cause = origin_of(version)
+    created = version.value.create_revision
+    return PastVersion(version.revision, by, obj, version.at / 1000, version.deleted, cause, created)

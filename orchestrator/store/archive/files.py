@@ -174,6 +174,16 @@ class Files:
         """See ``protocol.Versions``."""
         return list(islice(self._changes(key, before), limit))
 
+    def until(self, revision: int, after: int) -> list[Committed]:
+        """See ``protocol.Until``."""
+        for segment in reversed(self._segments):
+            if segment.revision < revision:
+                with _closing(segment, keep=segment is self._segments[-1]):
+                    found = segment.until(revision)
+                if found:
+                    return [change for change in found if change.revision > after]
+        return []
+
     def _changes(self, key: str, before: int) -> Iterator[Committed]:
         """The changes of ``key`` before the revision ``before`` (0: all), the newest first."""
         standing: Value | None = None

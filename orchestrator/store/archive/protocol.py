@@ -1,11 +1,13 @@
-"""The messages of the recorder. It also answers the store's ``Get`` and ``Range`` at every recorded revision."""
+"""The messages of the recorder.
+
+It also answers the store's ``Get``, ``Range``, ``Versions`` and ``Until``, for every recorded revision.
+"""
 
 from __future__ import annotations
 
 import msgspec
 
 from actors import Ask
-from orchestrator.store.protocol import Committed
 
 NOT_KEPT = "not kept"
 """The code of ``Refused`` for a moment that is not recorded. The message says what is."""
@@ -25,14 +27,3 @@ class FindMoment(Ask[Moment]):
 
     revision: int = 0
     at: int = 0
-
-
-class Versions(Ask[list[Committed]]):
-    """The last ``limit`` changes of ``key`` before the revision ``before`` (0: all), the newest first.
-
-    The last one may lack time and cause: it was made before the recorded history, but was still standing.
-    """
-
-    key: str
-    before: int = 0
-    limit: int = 100

@@ -18,7 +18,7 @@ from actors import Actor, AskTimeout, Exit, Ref, Refused
 from orchestrator.store.archive.blocks import Blocks, decode
 from orchestrator.store.archive.files import Files, NotKept, TooSmall
 from orchestrator.store.archive.keeping import Keeping
-from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindMoment, Moment, Versions
+from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindMoment, Moment
 from orchestrator.store.errors import LogError, UnknownFormat
 from orchestrator.store.protocol import (
     Committed,
@@ -30,6 +30,8 @@ from orchestrator.store.protocol import (
     SinceReply,
     StatusReply,
     StoreStatus,
+    Until,
+    Versions,
 )
 from orchestrator.store.sealing import load_keys
 
@@ -90,6 +92,8 @@ class Recorder(Actor):
                 return self.context.later(self._range(message))
             case Versions():
                 return self.context.later(self._versions(message))
+            case Until(revision=revision, after=after):
+                return self.context.later(self._read(revision, self._files.until, revision, after))
             case FindMoment():
                 return self.context.later(self._moment(message))
         return None

@@ -195,6 +195,11 @@ class Segment:
             yield from reversed(here)
             first = self._block_of(key, first - 1)
 
+    def until(self, revision: int) -> list[Committed]:
+        """The changes up to ``revision`` in the block that has it, the newest first."""
+        found = [change for change in self._around("first", revision) if change.revision <= revision]
+        return sorted(found, key=lambda change: -change.revision)
+
     def first_value(self, key: str) -> Value | None:
         """The value of ``key`` in the state with which the segment begins."""
         return self._standing([key]).get(key)

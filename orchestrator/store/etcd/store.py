@@ -58,13 +58,16 @@ from orchestrator.store.protocol import (
     StatusReply,
     StoreStatus,
     Txn,
+    Until,
     Unwatch,
     Value,
+    Versions,
     Watch,
     WatchCredit,
     WatchReply,
 )
 from orchestrator.store.reading import Unreadable, check_revision, get, read
+from orchestrator.store.recent import recent
 from orchestrator.store.retention import COMPACT_MAX_SECONDS, DEFAULT_RETENTION, Retention
 from orchestrator.store.since import since
 from orchestrator.store.snapshot import dump
@@ -157,6 +160,8 @@ class EtcdStore(Actor):
                 return causes(self._mirror.machine, revision)
             case Changed(key=key, limit=limit):
                 return changed(self._mirror.machine, key, limit)
+            case Versions() | Until():
+                return recent(self._mirror.machine, message)
             case Compact(revision=revision):
                 return self._later(self._compact_to(revision))
             case LeaseGrant():

@@ -10,9 +10,9 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.apiserver.door_messages import FindPast, ReadHistory
-from orchestrator.apiserver.reads.history import Chosen, Written
+from orchestrator.apiserver.reads.history import Chosen
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
-from orchestrator.store.protocol import Compact, Get
+from orchestrator.store.protocol import Committed, Compact, Get, Value
 from tests.apiserver.desk import ADMIN, body_of, encode
 
 real_loop = pytest.mark.real_loop
@@ -114,9 +114,10 @@ async def test_a_moment_is_a_revision_a_time_or_how_long_ago(cluster: Cluster) -
         assert "expected a revision, a time" in await refusal(text), text
 
 
-def written(revision: int, replicas: int, ready: int, *, deleted: bool = False) -> Written:
+def written(revision: int, replicas: int, ready: int, *, deleted: bool = False) -> Committed:
     metadata = encode({"name": "web", "resourceVersion": str(revision), "managedFields": [revision]})
-    return Written(revision, 0, "ann", deleted, (metadata, encode({"ready": ready}), encode({"replicas": replicas})))
+    parts = metadata, encode({"ready": ready}), encode({"replicas": replicas})
+    return Committed(revision, 0, deleted, b"", Value("apps/deployments/default/web", parts, revision, 1, 1))
 
 
 def test_of_versions_that_differ_in_their_status_the_one_counts_that_changed_the_rest() -> None:

@@ -1,0 +1,75 @@
+"""The changes of all objects, or of those in a namespace, as far back as they are recorded."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from actors import Ref
+from orchestrator.api.custom.catalog import Catalog
+from orchestrator.apiserver.authorizer import Authorizer, attributes_of_target
+from orchestrator.apiserver.door_messages import PastChange, ReadTimeline, Timeline
+from orchestrator.apiserver.keys import resource_prefix, split_key
+from orchestrator.apiserver.reads.history import ask_history, origin_of
+from orchestrator.apiserver.storage import Storage
+from orchestrator.client.protocol import Target, Verb
+from orchestrator.store.protocol import Committed, Until
+
+MAX_CHANGES = 1_000
+MAX_SEARCHED = 20_000
+"""Changes that one request looks at. The answer then says where to go on."""
+LEFT_OUT = (resource_prefix("", "events"), resource_prefix("coordination.k8s.io", "leases"))
+"""Heartbeats and reports, which would hide everything else."""
+COMPONENTS = (
+    "control-plane/",
+    "system:node:",
+    "system:kube-",
+    "system:serviceaccount:kube-system:",
+    "system:apiserver",
+)
+"""How the names of the cluster's own writers begin."""
+SERVER = ("bootstrap", "endpoint-reconciler", "quota", "")
+"""The names under which the API server writes by itself."""
+OBJECT_PARTS = 3
+"""Values with fewer parts are no objects, but the server's own records."""
+
+
+async def read_timeline(
+    storage: Storage, recorder: Ref[Any] | None, authorizer: Authorizer, kinds: Catalog, asked: ReadTimeline
+) -> Timeline:
+    """A change is shown to whoever may read its object now."""
+    resources = {resource_prefix(one.group, one.plural): one for one in reversed(kinds.resources)}
+    newest = (await storage.get([])).revision
+    last = min(asked.before - 1, newest) if asked.before else newest
+    found: list[PastChange] = []
+    searched = 0
+    while last > asked.after and (page := await ask_history(storage.store, recorder, Until(last, asked.after))):
+        for change in page:
+            full = len(found) >= min(asked.limit, MAX_CHANGES) or searched >= MAX_SEARCHED
+            if full and change.revision <= last:
+                return Timeline(found, change.revision + 1)
+            last, searched = change.revision - 1, searched + 1
+            if not _is_wanted(change, asked):
+                continue
+            group, plural, namespace, name = split_key(change.value.key)
+            resource = resources.get(resource_prefix(group, plural))
+            if resource is None:  # its definition is deleted
+                continue
+            target = Target(group, resource.version, plural, namespace, name)
+            if await authorizer.decide(asked.identity, attributes_of_target(Verb.GET, target)) is not None:
+                by, _ = origin_of(change)
+                found.append(PastChange(change.revision, change.at / 1000, by, _verb(change), resource.kind, target))
+    return Timeline(found)
+
+
+def _is_wanted(change: Committed, asked: ReadTimeline) -> bool:
+    key = change.value.key
+    if len(change.value.parts) != OBJECT_PARTS or key.startswith(LEFT_OUT):
+        return False
+    if asked.namespace and split_key(key)[2] != asked.namespace:
+        return False
+    by, _ = origin_of(change)
+    return asked.components or not (by in SERVER or by.startswith(COMPONENTS))
+
+
+def _verb(change: Committed) -> str:
+    return "deleted" if change.deleted else "created" if change.value.create_revision == change.revision else "changed"
