@@ -10,15 +10,23 @@ QUIET_FIELDS = ("metadata.resourceVersion", "metadata.managedFields", "metadata.
 MAX_VALUE = 80
 
 
-def differences(before: Any, after: Any, path: str = "") -> Iterator[str]:
-    """A line such as ``status.readyReplicas: 2 -> 3`` for each field that differs."""
+def differences(before: Any, after: Any, path: str = "", *, leaves: bool = False) -> Iterator[str]:
+    """A line such as ``status.readyReplicas: 2 -> 3`` for each field that differs.
+
+    ``leaves``: a map or list that appears or disappears gets a line for each value in it, not one for the whole.
+    """
     if before == after or path in QUIET_FIELDS:
         return
+    if leaves and before is None and isinstance(after, dict | list):
+        before = type(after)()
+    elif leaves and after is None and isinstance(before, dict | list):
+        after = type(before)()
     if isinstance(before, dict) and isinstance(after, dict):
         for name in dict.fromkeys([*before, *after]):
-            yield from differences(before.get(name), after.get(name), f"{path}.{name}" if path else name)
+            below = f"{path}.{name}" if path else name
+            yield from differences(before.get(name), after.get(name), below, leaves=leaves)
     elif isinstance(before, list) and isinstance(after, list):
-        yield from differences(_named(before), _named(after), path)
+        yield from differences(_named(before), _named(after), path, leaves=leaves)
     else:
         yield f"{path}: {_short(before)} -> {_short(after)}"
 

@@ -78,7 +78,7 @@ class Gatekeeper:
         return LinkMade(self._sessions.link(message.identity, self._clock.time()))
 
     def open_session(self, message: OpenSession) -> SessionOpened:
-        opened = self._sessions.open(message.code, self._clock.time())
+        opened = self._sessions.open(message.code, self._clock.time(), message.tab)
         return SessionOpened() if opened is None else SessionOpened(opened.token, opened.user, opened.expires)
 
     async def authorize_path(self, message: Authorize) -> Authorized:

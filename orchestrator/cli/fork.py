@@ -25,10 +25,6 @@ if TYPE_CHECKING:
     from orchestrator.embedding.cluster import Cluster
 
 Object = dict[str, Any]
-LEFT_OUT = ("componentstatuses", "controllerrevisions", "endpoints", "endpointslices", "events", "leases")
-"""Resources that the components of the copy maintain themselves."""
-OBJECT_PARTS = 3
-"""Values with fewer parts are no objects, but the server's own records."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -65,10 +61,12 @@ def run(options: argparse.Namespace) -> int:
 
 def read(session: Session) -> list[Object]:
     """Every object that the user may read."""
+    from orchestrator.testing.forking import MADE_BY_A_COPY
+
     found: list[Object] = []
     refused = []
     for resource in session.discovery.resources():
-        if "list" not in resource.verbs or not resource.preferred or resource.resource in LEFT_OUT:
+        if "list" not in resource.verbs or not resource.preferred or resource.resource in MADE_BY_A_COPY:
             continue
         if resource.group == "metrics.k8s.io":
             continue
@@ -85,11 +83,10 @@ def read(session: Session) -> list[Object]:
 
 def read_snapshot(path: Path) -> tuple[list[Object], float | None]:
     """The objects in a snapshot of the store, and the time when it was saved, if that is known."""
-    from orchestrator.apimachinery.encoded import join
-    from orchestrator.apiserver.keys import split_key
     from orchestrator.store.backup import contents
     from orchestrator.store.snapshot import Unreadable
     from orchestrator.store.snapshot_file import SnapshotDamaged
+    from orchestrator.testing.forking import objects_of
 
     try:
         values, saved = contents(path)
@@ -97,29 +94,23 @@ def read_snapshot(path: Path) -> tuple[list[Object], float | None]:
         raise CommandError(f"podium fork: {error}") from error
     except OSError as error:
         raise CommandError(f"podium fork: cannot read {path}: {error.strerror}") from error
-    found = []
-    for value in values:
-        if len(value.parts) == OBJECT_PARTS and split_key(value.key)[1] not in LEFT_OUT:
-            metadata, status, rest = value.parts
-            found.append(join(metadata, status, rest, value.mod_revision))
-    return found, saved or None
+    return objects_of(values), saved or None
 
 
 async def _fork(dump: list[Object], words: list[str], within: float, begin: float | None) -> int:
-    from orchestrator.embedding.cluster import Cluster
+    from orchestrator.embedding.cluster import Fork
     from orchestrator.embedding.unmet import Unmet
-    from orchestrator.testing.forking import changes, look, restore_in_place
+    from orchestrator.testing.forking import changes, look
 
     moment = None if begin is None else datetime.fromtimestamp(begin, UTC)
-    async with Cluster(0, serve=True, clock="virtual", begin=moment) as cluster:
-        skipped = await restore_in_place(cluster, dump)
-        before = await look(cluster)
-        for one in skipped:
+    async with Fork(dump, serve=True, begin=moment) as cluster:
+        before = cluster.before
+        for one in cluster.skipped:
             print(f"not copied: {one.what}: {one.reason}", file=sys.stderr)
         began = cluster.age()
         code = await _run(cluster, words)
         try:
-            await cluster.settle(timeout=within)
+            await cluster.changes(within)
         except Unmet:
             print(f"the copy did not settle within {duration(within)} of its time", file=sys.stderr)
         after = await look(cluster)

@@ -15,7 +15,7 @@ from typing import Any
 
 from actors import Actor, ActorError, ChildSpec, Ref, System
 from orchestrator.api.usage import Measure, Usage
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import Encoded, Object
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.apiserver.certs import Pair, make_ca, make_serving
 from orchestrator.apiserver.config import ServerConfig
@@ -212,7 +212,15 @@ class Components:
             port=port,
             tls=self._tls,
             report=self._ask_report,
+            replay=self.replay,
         )
+
+    async def replay(self, key: str, node: str, objects: Mapping[str, Sequence[Encoded]]) -> Object:
+        """Why the pod ``key`` got ``node``: see ``scheduler.replay``."""
+        from orchestrator.scheduler.replay import explain
+
+        found: Object = await self._system.blocking(explain, self._config.scheduler, key, node, objects)
+        return found
 
     def gateways(self, kinds: Sequence[Kind]) -> list[ChildSpec]:
         """The router for Gateway API; none while its kinds are not defined."""

@@ -43,6 +43,7 @@ from orchestrator.memory.policy import DEDICATED
 from orchestrator.version import __version__
 
 if TYPE_CHECKING:
+    from orchestrator.composition.cluster import Cluster
     from orchestrator.composition.stopping import Stopping
 
 GRACE_SECONDS = 600.0
@@ -89,9 +90,22 @@ def _allow_many_files() -> None:
         resource.setrlimit(resource.RLIMIT_NOFILE, (highest, highest))
 
 
+def _cluster_type(config: ClusterConfig) -> type[Cluster]:
+    """Faults act on what runs in this process. Raises StartError."""
+    whole = not config.place and not config.member
+    if config.faults and not whole:
+        raise StartError("the setting faults needs a cluster in one process, found place or members")
+    if config.faults or (config.faults is None and whole and config.runtime == "simulated"):
+        from orchestrator.embedding.daemon import FaultyDaemon
+
+        return FaultyDaemon
+    from orchestrator.composition.cluster import Cluster as Plain
+
+    return Plain
+
+
 async def serve(config: ClusterConfig, ready: int | None, began: float, made: Callable[[], object]) -> None:
     """Run one daemon. ``made`` waits for the keys that a child process creates. Raises StartError."""
-    from orchestrator.composition.cluster import Cluster
     from orchestrator.composition.pki import prepare
 
     stopped: asyncio.Future[int] = asyncio.get_running_loop().create_future()
@@ -101,7 +115,8 @@ async def serve(config: ClusterConfig, ready: int | None, began: float, made: Ca
     url = _url(config)
     made()
     pki = prepare(config, url, time.time())
-    cluster = Cluster(config, pki=pki, opening=lambda: _write_private(directory / "kubeconfig", pki.kubeconfig))
+    make = _cluster_type(config)
+    cluster = make(config, pki=pki, opening=lambda: _write_private(directory / "kubeconfig", pki.kubeconfig))
     try:
         await cluster.__aenter__()
     except Exception as error:

@@ -91,6 +91,16 @@ class BlockingCluster:
         """Run ``coroutine`` on the cluster's loop and return its result."""
         return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result()
 
+    def fork(self, at: int = 0, *, serve: bool = False) -> BlockingCluster:
+        """A copy in a thread of its own: ``with cluster.fork() as copy``."""
+        source: Any = self.cluster  # a ``Cluster``, which imports this module
+        return BlockingCluster(self.call(source.copier(at, serve=serve)))
+
+    def changes(self, within: float = 600.0) -> builtins.list[str]:
+        """Of a copy that ``fork`` has made: what became of the pods of each workload."""
+        copy: Any = self.cluster
+        return self.call(copy.changes(within))
+
     def apply(self, manifest: Manifest, *, namespace: str = "") -> builtins.list[Fields]:
         return self.call(self.cluster.apply(manifest, namespace=namespace))
 
@@ -117,8 +127,8 @@ class BlockingCluster:
         finally:
             self.call(_close(changes))
 
-    def why(self, what: str, name: str = "", *, namespace: str = "") -> str:
-        return self.call(self.cluster.why(what, name, namespace=namespace))
+    def why(self, what: str, name: str = "", *, namespace: str = "", chain: bool = False) -> str:
+        return self.call(self.cluster.why(what, name, namespace=namespace, chain=chain))
 
     def wait(self, what: str, goal: Goal = "Ready", *, namespace: str = "", timeout: float = 60.0) -> Fields | None:
         return self.call(self.cluster.wait(what, goal, namespace=namespace, timeout=timeout))

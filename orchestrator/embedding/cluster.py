@@ -8,8 +8,10 @@ async with Cluster(nodes=3, clock="virtual") as cluster:
 from __future__ import annotations
 
 import time
-from collections.abc import Awaitable, Callable
-from datetime import datetime
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import asynccontextmanager
+from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -20,6 +22,7 @@ from actors.testing.loop import DeterministicLoop
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.timestamps import parse_time
+from orchestrator.apiserver.reads.past import PastStorage
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, SERVICEACCOUNTS
 from orchestrator.client.mailbox import MailboxTransport
@@ -45,7 +48,10 @@ from orchestrator.store.archive.keeping import Keeping
 from orchestrator.store.retention import COMPACT_MAX_SECONDS, Retention
 
 if TYPE_CHECKING:
+    from orchestrator.kubelet.runtime.behaviour import Rule
     from orchestrator.scheduler.configuration import SchedulerConfiguration
+    from orchestrator.testing.forking import Picture
+    from orchestrator.testing.recorded import Skipped
 
 RARELY_CHECKED = Retention(check_seconds=COMPACT_MAX_SECONDS)
 """In virtual time, where each check of an idle store is an instant of its own."""
@@ -132,6 +138,26 @@ class Cluster(ClusterVerbs):
             lambda: cls(nodes, **options), serve=bool(options.get("serve")) and options.get("clock") != "virtual"
         )
 
+    @asynccontextmanager
+    async def fork(self, at: int = 0, *, serve: bool = False) -> AsyncIterator[Fork]:
+        """A copy of this cluster as it is now, or was at the revision ``at``. Raises ``StatusError`` if that is gone.
+
+        ``async with cluster.fork() as copy``: nothing that is done to the copy affects this cluster.
+        """
+        copy = (await self.copier(at, serve=serve))()
+        async with copy:
+            yield copy
+
+    async def copier(self, at: int, *, serve: bool) -> Callable[[], Fork]:
+        from orchestrator.testing.forking import objects_of
+
+        source = self.system.ref("server/recorder") if at and self.config.history else self.store
+        with self._asking():
+            dump = objects_of((await PastStorage(source, at).range("")).values)
+        now = datetime.fromtimestamp(self.system.clock.time(), UTC)
+        alike: dict[str, Any] = {"namespace": self.namespace, "service_cidr": self.config.service_cidr}
+        return partial(Fork, dump, self._rules, begin=now, serve=serve, scheduler=self.config.scheduler, **alike)
+
     async def __aenter__(self) -> Cluster:
         with self._passing():
             await super().__aenter__()
@@ -179,6 +205,40 @@ class Cluster(ClusterVerbs):
         nodes = (await self.client.list(NODES)).objects()
         ready = [held for held in nodes if (condition(held, "Ready") or {}).get("status") == "True"]
         return len(ready) >= self.config.nodes
+
+
+class Fork(Cluster):
+    """A simulated cluster in virtual time that begins with the objects of ``dump``, each pod on its node."""
+
+    def __init__(self, dump: Sequence[Object], rules: Sequence[Rule] = (), **options: Any) -> None:
+        super().__init__(0, clock="virtual", **options)
+        self._dump = dump
+        self._inherited = rules
+        self.skipped: list[Skipped] = []
+        """What could not be copied, and why."""
+        self.before: Picture = {}
+        """The pods of each workload at the beginning."""
+
+    async def __aenter__(self) -> Fork:
+        from orchestrator.testing.forking import look, restore_in_place
+
+        await super().__aenter__()
+        try:
+            self.behave(*self._inherited)
+            self.skipped = await restore_in_place(self, self._dump)
+            self.before = await look(self)
+        except BaseException:
+            await self._stop()
+            raise
+        return self
+
+    async def changes(self, within: float = 600.0) -> list[str]:
+        """Let the copy settle, and say what became of the pods of each workload. Raises ``Unmet``."""
+        from orchestrator.testing.forking import changes, let_pods_leave, look
+
+        await let_pods_leave(self, within)
+        await self.settle(timeout=within)
+        return changes(self.before, await look(self))
 
 
 def _seed(seed: int | None, loop: Any) -> int | None:

@@ -29,6 +29,18 @@ class TimeIsReal(RuntimeError):
         return f'{self.what} needs virtual time, found the real clock: Cluster(clock="virtual")'
 
 
+class NotSimulated(RuntimeError):
+    """A fault needs a simulated part, and the cluster has a real one."""
+
+    def __init__(self, fault: str, part: str) -> None:
+        super().__init__(fault, part)
+        self.fault = fault
+        self.part = part
+
+    def __str__(self) -> str:
+        return f"{self.fault} needs {self.part}"
+
+
 class NotServed(RuntimeError):
     """``kubeconfig()`` was called on a cluster without an HTTPS port."""
 

@@ -22,7 +22,7 @@ from orchestrator.daemon.config import ClusterConfig
 from orchestrator.embedding.asked import AskedLog
 from orchestrator.embedding.delayed_watcher import DelayedWatcher
 from orchestrator.embedding.disk import SimulatedDisk
-from orchestrator.embedding.errors import NoSuchNode
+from orchestrator.embedding.errors import NoSuchNode, NotSimulated
 from orchestrator.embedding.faults import (
     Ambush,
     ClockSkew,
@@ -76,6 +76,8 @@ class PoweredOff(Actor):
 class FaultyCluster(Composition):
     """The composition root with ``inject(fault)``."""
 
+    door_type = ServedDoor
+
     def __init__(
         self,
         config: ClusterConfig,
@@ -88,8 +90,9 @@ class FaultyCluster(Composition):
         peering: Peering | None = None,
         disk: SimulatedDisk | None = None,
         listener: socket.socket | None = None,
+        opening: Callable[[], object] = lambda: None,
     ) -> None:
-        super().__init__(config, clock=clock, seed=seed, tap=tap, pki=pki, peering=peering)
+        super().__init__(config, clock=clock, seed=seed, tap=tap, pki=pki, peering=peering, opening=opening)
         self.asked_log = AskedLog()
         self.door: ServedDoor | None = None
         """The HTTPS port, if the cluster has one."""
@@ -144,7 +147,9 @@ class FaultyCluster(Composition):
         return Client(LinkTransport(self.mailboxes.transport(identity), self.links, identity.user))
 
     def make_door(self, *args: Any, **options: Any) -> ServedDoor:
-        self.door = ServedDoor(self.links, self.usable, self._listener, self.asked_log, self._began, *args, **options)
+        self.door = self.door_type(
+            self.links, self.usable, self._listener, self.asked_log, self._began, *args, **options
+        )
         self.door.guests = self.guests
         return self.door
 
@@ -194,7 +199,14 @@ class FaultyCluster(Composition):
         self.node_factory.world.behaviours = Behaviours(rules)
 
     async def inject(self, fault: Fault) -> bool:
-        """Put ``fault`` into effect. False: there was nothing to kill or cut. Raises ``NoSuchNode``."""
+        """Put ``fault`` into effect. False: there was nothing to kill or cut.
+
+        Raises ``NoSuchNode`` and ``NotSimulated``.
+        """
+        if isinstance(fault, PowerOff | ClockSkew | FailPull) and self.node_factory.runtime != "simulated":
+            raise NotSimulated(describe(fault), f"simulated nodes, found the runtime {self.node_factory.runtime}")
+        if isinstance(fault, SlowDisk) and fault.seconds and self._disk is None:
+            raise NotSimulated(describe(fault), "a simulated disk, found a data directory")
         for name in _nodes_of(fault):
             deleted = isinstance(fault, PowerOn) and self.node_factory.is_configured(name)
             if name not in self._names and not deleted:

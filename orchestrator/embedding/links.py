@@ -82,6 +82,11 @@ class Links:
     def is_cut(self, user: str) -> bool:
         return user in self._cut
 
+    @property
+    def sound(self) -> bool:
+        """Whether no fault of requests is in force."""
+        return not (self.faults or self._cut or self.ambushes)
+
     def heal(self) -> None:
         self.faults.clear()
         self.lags.clear()

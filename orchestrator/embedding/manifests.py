@@ -63,5 +63,7 @@ def _items(document: Any, source: str) -> Iterator[Object]:
     if document["kind"] == "List":
         for item in document.get("items") or ():
             yield from _items(item, source)
+    elif not isinstance(document.get("metadata"), dict):
+        raise ManifestError(source, f"expected metadata with a name in the {document['kind']}")
     else:
         yield document

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from actors import Ref
+from orchestrator.apimachinery.encoded import Encoded, Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import Identity
-from orchestrator.ui.past import last_versions
-from orchestrator.why.answer import KINDS, explain
-from orchestrator.why.search import Read, ReadPast, Reason, Wanted, run_async
+from orchestrator.composition.identities import MASTERS
+from orchestrator.daemon.config import ClusterConfig
+from orchestrator.ui import reads
+from orchestrator.ui.reasons import story
+from orchestrator.why.answer import explain
+from orchestrator.why.report import lines
+from orchestrator.why.search import Read, Reason, Subject, Wanted, run_async
 
 
 async def find_reason(
@@ -20,10 +26,8 @@ async def find_reason(
     """Why the object is in its state. None: nothing is wrong with it."""
 
     async def read(wanted: Wanted) -> Any:
-        if isinstance(wanted, ReadPast):
-            return await last_versions(api, who, wanted)
         if not isinstance(wanted, Read):
-            return ""
+            return await reads.read(api, who, wanted)
         if not wanted.name:
             found = await client.list(wanted.kind, wanted.namespace, labels=wanted.labels, fields=wanted.fields)
             return found.objects()
@@ -34,5 +38,17 @@ async def find_reason(
                 raise
             return None
 
-    known = next((one for one in KINDS if (one.group, one.resource) == (kind.group, kind.resource)), kind)
-    return await run_async(explain(known, name, namespace if kind.namespaced else ""), read)
+    return await run_async(explain(kind, name, namespace if kind.namespaced else ""), read)
+
+
+async def chain_lines(
+    api: Ref[Any], config: ClusterConfig, kind: Kind, name: str, namespace: str, now: float
+) -> list[str]:
+    """What ``podium why`` prints after its first line."""
+
+    async def replay(key: str, node: str, objects: Mapping[str, Sequence[Encoded]]) -> Object:
+        from orchestrator.scheduler.replay import explain
+
+        return explain(config.scheduler, key, node, objects)  # a deterministic loop has no threads
+
+    return list(lines(await story(api, MASTERS, Subject(kind, namespace, name), replay), now))

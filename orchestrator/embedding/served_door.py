@@ -46,10 +46,12 @@ REACTION_SECONDS = 0.15
 
 
 class Routes(Protocol):
-    """Answers POST requests to ``paths``, which no fault hits."""
+    """Answers requests to ``paths``, which no fault hits."""
 
     @property
     def paths(self) -> tuple[str, ...]: ...
+
+    def state(self) -> Object: ...
 
     async def turn(self, path: str, body: bytes) -> Object: ...
 
@@ -173,6 +175,8 @@ class ServedDoor(HttpDoor):
     async def _page(self, request: web.BaseRequest, who: Identity) -> web.StreamResponse:
         if self.switches is None or request.path not in self.switches.paths:
             return await super()._page(request, who)
+        if request.method == "GET":
+            return web.json_response(self.switches.state())
         if request.method != "POST":
             raise errors.method_not_served()
         return web.json_response(await self.switches.turn(request.path, await read_body(request)))

@@ -2,6 +2,7 @@
 
 ``POST /podium/v1/advance`` with ``{"seconds": 60}`` lets virtual time pass. ``POST /podium/v1/faults`` with
 ``{"fault": "refuse", "arguments": [429], "options": {"times": 3}}`` calls that method of ``cluster.faults``.
+``GET`` of either path tells the time, the nodes without power and the latest faults.
 """
 
 from __future__ import annotations
@@ -16,11 +17,12 @@ from actors import System
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.embedding.errors import NoSuchNode, TimeIsReal
+from orchestrator.embedding.errors import NoSuchNode, NotSimulated
 from orchestrator.embedding.injection import Faults
 
 ADVANCE = "/podium/v1/advance"
 FAULTS = "/podium/v1/faults"
+REAL_TIME = "this cluster needs virtual time for that; `podium test --virtual -- COMMAND` runs one that has it"
 METHODS = tuple(
     name
     for name, found in vars(Faults).items()
@@ -50,6 +52,9 @@ class Turned(Protocol):
     @property
     def suffered(self) -> Sequence[str]: ...
 
+    @property
+    def virtual(self) -> bool: ...
+
     async def advance(self, seconds: float = 0.0) -> None: ...
 
 
@@ -61,18 +66,29 @@ class Switches:
     def __init__(self, cluster: Turned) -> None:
         self._cluster = cluster
 
+    def state(self) -> Object:
+        cluster = self._cluster
+        return {
+            "time": rfc3339(cluster.system.clock.time()),
+            "virtual": cluster.virtual,
+            "off": sorted(cluster.faults.off),
+            "suffered": [line.strip() for line in cluster.suffered],
+        }
+
     async def turn(self, path: str, body: bytes) -> Object:
         """Raises ``StatusError`` for a request that makes no sense."""
         try:
             if path == ADVANCE:
                 return await self._advance(msgspec.json.decode(body, type=Advance))
             return await self._inject(msgspec.json.decode(body, type=Inject))
-        except (msgspec.DecodeError, msgspec.ValidationError, TypeError, TimeIsReal, NoSuchNode) as error:
+        except (msgspec.DecodeError, msgspec.ValidationError, TypeError, NoSuchNode, NotSimulated) as error:
             raise errors.bad_request(str(error)) from error
 
     async def _advance(self, asked: Advance) -> Object:
         if asked.seconds < 0:
             raise errors.bad_request(f"seconds: expected 0 or more, found {asked.seconds:g}")
+        if not self._cluster.virtual:
+            raise errors.bad_request(REAL_TIME)
         await self._cluster.advance(asked.seconds)
         return {"time": rfc3339(self._cluster.system.clock.time())}
 

@@ -137,16 +137,22 @@ class ClusterVerbs(FaultyCluster):
                 return None
             raise
 
-    async def why(self, what: str, name: str = "", *, namespace: str = "") -> str:
+    async def why(self, what: str, name: str = "", *, namespace: str = "", chain: bool = False) -> str:
         """The root cause of the object's state and the next step, as the first line of ``podium why``.
 
-        "" if nothing is wrong.
+        "" if nothing is wrong. With ``chain`` the other lines follow: the writes that led to the state.
         """
-        from orchestrator.embedding.reasons import find_reason
+        from orchestrator.embedding.reasons import chain_lines, find_reason
 
         kind, name = await self._one(what, name)
-        found = await find_reason(self.client, self.api, MASTERS, kind, name, namespace or self.namespace)
-        return "" if found is None else found.line
+        place = (namespace or self.namespace) if kind.namespaced else ""
+        found = await find_reason(self.client, self.api, MASTERS, kind, name, place)
+        first = "" if found is None else found.line
+        if not chain:
+            return first
+        with self._asking():
+            more = await chain_lines(self.api, self.config, kind, name, place, self.system.clock.time())
+        return "\n".join([first, *more]).lstrip()
 
     async def list(
         self, what: str, *, namespace: Selection = "", selector: str = "", fields: str = "", **labels: str

@@ -11,11 +11,13 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import Object, join
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import controller_of
+from orchestrator.apiserver.keys import split_key
 from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS, STATEFULSETS
-from orchestrator.embedding.cluster import Cluster
+from orchestrator.embedding.verbs import ClusterVerbs
+from orchestrator.store.protocol import Value
 from orchestrator.testing.recorded import Skipped, clean, restore
 
 SCALED = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet")
@@ -25,9 +27,33 @@ HASH, REVISION = "pod-template-hash", "controller-revision-hash"
 TOKEN_VOLUME = "kube-api-access-"
 """Begins the name of the volume that the API server adds to each pod."""
 ENDED = ("Succeeded", "Failed")
+MADE_BY_A_COPY = ("componentstatuses", "controllerrevisions", "endpoints", "endpointslices", "events", "leases")
+"""Resources that the components of the copy maintain themselves."""
+OBJECT_PARTS = 3
+"""Values with fewer parts are no objects, but the server's own records."""
+LOOK_SECONDS = 5.0
+"""Between two looks at the pods of nodes without power."""
 
 
-async def restore_in_place(cluster: Cluster, dump: Iterable[Object]) -> list[Skipped]:
+def objects_of(values: Iterable[Value]) -> list[Object]:
+    """The objects among the values of a store, without those that a copy makes itself."""
+    wanted = (one for one in values if len(one.parts) == OBJECT_PARTS and split_key(one.key)[1] not in MADE_BY_A_COPY)
+    return [join(one.parts[0], one.parts[1], one.parts[2], one.mod_revision) for one in wanted]
+
+
+async def let_pods_leave(cluster: ClusterVerbs, seconds: float) -> None:
+    """Pods leave a node without power only after minutes, in which nothing is written. Waits at most ``seconds``."""
+
+    def stays(pod: Object) -> bool:
+        here = pod["spec"].get("nodeName") in cluster.off and not _is_over({**pod, "kind": "Pod"})
+        return here and (_owner(pod) or {}).get("kind") != "DaemonSet"
+
+    end = cluster.age() + seconds
+    while cluster.off and cluster.age() < end and any(map(stays, (await cluster.client.list(PODS)).objects())):
+        await cluster.advance(LOOK_SECONDS)
+
+
+async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> list[Skipped]:
     """Restore the objects of a dump. Returns what was left out, and why."""
     everything = [obj for obj in dump if not _is_over(obj)]
     own = [obj for obj in everything if controller_of(obj["metadata"]) is None]
@@ -79,7 +105,7 @@ def _owner(obj: Object) -> Object | None:
     return found
 
 
-async def _labels(cluster: Cluster) -> dict[tuple[str, str], dict[str, str]]:
+async def _labels(cluster: ClusterVerbs) -> dict[tuple[str, str], dict[str, str]]:
     """By kind and key of each restored workload, the label by which its pods belong to its current template."""
     found: dict[tuple[str, str], dict[str, str]] = {}
     for replicas in (await cluster.client.list(REPLICASETS)).objects():
@@ -163,7 +189,7 @@ def _is_ready(pod: Object) -> bool:
     return any(one["type"] == "Ready" and one["status"] == "True" for one in conditions)
 
 
-async def look(cluster: Cluster) -> Picture:
+async def look(cluster: ClusterVerbs) -> Picture:
     pods = (await cluster.client.list(PODS)).objects()
     sets = (await cluster.client.list(REPLICASETS)).objects()
     return picture(pods, _deployments(sets))

@@ -23,9 +23,9 @@ from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client import requests
 from orchestrator.client.kinds import NAMESPACES, Kind
 from orchestrator.client.protocol import PatchType
-from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.manifests import objects
 from orchestrator.embedding.reference import words
+from orchestrator.embedding.verbs import ClusterVerbs
 
 SERVER_FIELDS = ("uid", "resourceVersion", "generation", "creationTimestamp", "managedFields", "selfLink")
 """Metadata that the new server sets itself."""
@@ -129,7 +129,7 @@ def _without_generated(spec: Object) -> Object:
     return {**{name: value for name, value in spec.items() if name != "selector"}, "template": template}
 
 
-async def restore(cluster: Cluster, dump: Iterable[Object]) -> list[Skipped]:
+async def restore(cluster: ClusterVerbs, dump: Iterable[Object]) -> list[Skipped]:
     """Apply the objects of a dump that users created, and its nodes, which then run in this cluster.
 
     Returns what was left out, and why.
@@ -235,7 +235,7 @@ def _patch_type(kind: Kind, body: Any, query: dict[str, str]) -> PatchType:
     return PatchType.STRATEGIC if kind.kind and not finalizers else PatchType.MERGE
 
 
-async def replay(cluster: Cluster, acts: Iterable[Act], *, speed: float = 1.0) -> list[Skipped]:
+async def replay(cluster: ClusterVerbs, acts: Iterable[Act], *, speed: float = 1.0) -> list[Skipped]:
     """Repeat the writes at their original intervals, ``speed`` times as fast. Returns refused ones with the reason."""
     clock = cluster.system.clock
     began, skipped = clock.monotonic(), []
@@ -250,7 +250,7 @@ async def replay(cluster: Cluster, acts: Iterable[Act], *, speed: float = 1.0) -
     return skipped
 
 
-async def _do(cluster: Cluster, act: Act) -> None:
+async def _do(cluster: ClusterVerbs, act: Act) -> None:
     client = cluster.client
     match act.verb:
         case "create" if act.subresource:

@@ -1,7 +1,7 @@
-"""``GET /podium/v1/history?path=...``: the earlier versions of the object at a path of the API, the oldest first.
+"""The recorded changes: those of one object (``/podium/v1/history``), and those of all (``/podium/v1/timeline``).
 
-``limit`` and ``before`` (a revision) select a page of them. ``status=false`` leaves out those in which only the status
-changed. ``next`` in the answer is the ``before`` of the next page; 0: there is none.
+``limit`` and ``before`` (a revision) select a page of them. ``next`` in the answer is the ``before`` of the next page;
+0: there is none.
 """
 
 from __future__ import annotations
@@ -12,48 +12,88 @@ from aiohttp import web
 
 from actors import Ref
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339_micro
-from orchestrator.apiserver.door_messages import PastVersion, ReadHistory
+from orchestrator.apiserver.door_messages import PastChange, PastVersion, ReadHistory, ReadTimeline
 from orchestrator.apiserver.http.paths import resource_path
 from orchestrator.apiserver.http.query import boolean, integer
-from orchestrator.client.protocol import Identity
-from orchestrator.client.requests import get
+from orchestrator.client.protocol import Identity, Target
 from orchestrator.ui.responses import json_response
-from orchestrator.why.search import ReadPast
 
 HISTORY = "/podium/v1/history"
+TIMELINE = "/podium/v1/timeline"
 DEFAULT_LIMIT = 50
-LAST_VERSIONS = 5
+MAX_NUMBER = 2**63 - 1
 REQUEST_SECONDS = 60.0
 
 
 async def serve_history(api: Ref[Any], request: web.BaseRequest, who: Identity) -> web.Response:
-    found = resource_path(request.query.get("path", ""))
-    if found is None or not found.target.name or found.target.subresource:
-        raise errors.bad_request("path: expected the path of an object, such as /api/v1/namespaces/default/pods/web")
-    limit = integer(request.query.get("limit") or str(DEFAULT_LIMIT))
-    if limit < 1:
-        raise errors.bad_request("limit: must be greater than 0")
-    before, status = integer(request.query.get("before") or "0"), boolean(request.query.get("status") or "true")
-    history = await api.ask(ReadHistory(who, found.target, limit, status, before), REQUEST_SECONDS)
+    """The versions of the object at ``path``, the oldest first. ``status=false``: not where only the status changed."""
+    status = boolean(request.query.get("status") or "true")
+    asked = ReadHistory(who, object_of(request), _limit(request), status, _number(request, "before"))
+    history = await api.ask(asked, REQUEST_SECONDS)
     if history.status is not None:
         raise errors.from_status(history.status)
-    versions = [_version(one) for one in history.versions]
+    versions = [version_of(one) for one in history.versions]
     return json_response({"exists": history.exists, "versions": versions, "next": history.next})
 
 
-async def last_versions(api: Ref[Any], who: Identity, wanted: ReadPast) -> list[dict[str, Any]]:
-    """The last versions of an object, for a diagnosis; an empty list if the user may not read them."""
-    target = get(wanted.kind, wanted.name, wanted.namespace).target
-    history = await api.ask(ReadHistory(who, target, LAST_VERSIONS), REQUEST_SECONDS)
-    return [] if history.status is not None else [_version(one) for one in history.versions]
+async def serve_timeline(api: Ref[Any], request: web.BaseRequest, who: Identity) -> web.Response:
+    """The changes in ``namespace`` after the revision ``after``, the newest first. ``components=false``: of users."""
+    if "system:unauthenticated" in who.groups:
+        raise errors.unauthorized()
+    namespace, components = request.query.get("namespace", ""), boolean(request.query.get("components") or "true")
+    asked = ReadTimeline(
+        who, namespace, _number(request, "after"), _number(request, "before"), _limit(request), components
+    )
+    timeline = await api.ask(asked, REQUEST_SECONDS)
+    return json_response({"changes": [_change(one) for one in timeline.changes], "next": timeline.next})
 
 
-def _version(found: PastVersion) -> dict[str, Any]:
-    """``time`` and ``deleted`` are there only if they are known and true."""
-    version: dict[str, Any] = {"revision": found.revision, "by": found.by, "object": found.object}
-    if found.at:
-        version["time"] = rfc3339_micro(found.at)
-    if found.deleted:
-        version["deleted"] = True
-    return version
+def object_of(request: web.BaseRequest) -> Target:
+    """The object that the parameter ``path`` names. Raises BadRequest."""
+    found = resource_path(request.query.get("path", ""))
+    if found is None or not found.target.name or found.target.subresource:
+        raise errors.bad_request("path: expected the path of an object, such as /api/v1/namespaces/default/pods/web")
+    return found.target
+
+
+def path_of(target: Target) -> str:
+    root = f"/apis/{target.group}" if target.group else "/api"
+    place = f"/namespaces/{target.namespace}" if target.namespace else ""
+    return f"{root}/{target.version}{place}/{target.resource}/{target.name}"
+
+
+def version_of(found: PastVersion) -> Object:
+    """``time``, ``cause`` and ``deleted`` are there only if they are known and true."""
+    version = {"revision": found.revision, "by": found.by, "object": found.object, "created": found.created}
+    optional = {"time": found.at and rfc3339_micro(found.at), "cause": found.cause, "deleted": found.deleted}
+    return version | {name: value for name, value in optional.items() if value}
+
+
+def _change(found: PastChange) -> Object:
+    target = found.target
+    return {
+        "revision": found.revision,
+        "time": rfc3339_micro(found.at),
+        "by": found.by,
+        "verb": found.verb,
+        "kind": found.kind,
+        "namespace": target.namespace,
+        "name": target.name,
+        "path": path_of(target),
+    }
+
+
+def _limit(request: web.BaseRequest) -> int:
+    limit = _number(request, "limit", DEFAULT_LIMIT)
+    if limit < 1:
+        raise errors.bad_request("limit: must be greater than 0")
+    return limit
+
+
+def _number(request: web.BaseRequest, name: str, default: int = 0) -> int:
+    number = integer(request.query.get(name) or str(default))
+    if not 0 <= number <= MAX_NUMBER:
+        raise errors.bad_request(f"{name}: must be greater than 0 and less than 2^63")
+    return number

@@ -1,51 +1,81 @@
-"""``GET /podium/v1/why?path=...``: what ``podium why`` says about the object at a path of the API, for the web page."""
+"""What ``podium why`` says about the object at a path of the API: ``GET /podium/v1/why`` and ``/podium/v1/chain``."""
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from functools import partial
 from typing import Any
 
-from aiohttp import web
-
 from actors import Ref
-from orchestrator.apimachinery import errors
-from orchestrator.apiserver.http.paths import resource_path
+from orchestrator.apimachinery.encoded import Encoded, Object
+from orchestrator.client import kinds
 from orchestrator.client.protocol import ApiRequest, Identity, Options
-from orchestrator.client.requests import get, list_
-from orchestrator.ui.responses import json_response
+from orchestrator.client.requests import list_
+from orchestrator.ui.past import path_of
+from orchestrator.ui.reads import REQUEST_SECONDS, read
+from orchestrator.why.answer import explain
+from orchestrator.why.chain import Step, chain, subject_of
+from orchestrator.why.search import Reason, Subject, run_async
 
-WHY = "/podium/v1/why"
-REQUEST_SECONDS = 10.0
-MAX_OBJECTS = 5000
-"""Objects that one read of a diagnosis returns at most."""
+Replay = Callable[[str, str, Mapping[str, Sequence[Encoded]]], Awaitable[Object]]
+"""``scheduler.replay.explain`` with the cluster's configuration. The API server does not import the scheduler."""
+MAX_REPLAYED = 10_000
+"""Objects of one kind with which a placement is evaluated again. It takes about a second of CPU time."""
+OF_CLUSTER = (
+    kinds.NODES,
+    kinds.PODS,
+    kinds.NAMESPACES,
+    kinds.STORAGECLASSES,
+    kinds.CSINODES,
+    kinds.PERSISTENTVOLUMES,
+    kinds.PERSISTENTVOLUMECLAIMS,
+)
+OF_NAMESPACE = (kinds.SERVICES, kinds.REPLICASETS, kinds.STATEFULSETS, kinds.REPLICATIONCONTROLLERS)
+"""These and the former decide where a pod goes."""
 
 
-async def serve_reason(api: Ref[Any], request: web.BaseRequest, who: Identity) -> web.Response:
-    """Every read of the diagnosis is one of the caller, with the caller's rights."""
-    from orchestrator.ui.past import last_versions
-    from orchestrator.why.answer import KINDS, explain
-    from orchestrator.why.search import Read, ReadPast, Wanted, run_async
+async def reason(api: Ref[Any], who: Identity, asked: Subject) -> Object:
+    """The root cause and the next step; empty texts if nothing is wrong."""
+    found = await _diagnose(api, who, asked) or Reason("")
+    return {"sentence": found.sentence, "next": found.next, "path": list(found.path)}
 
-    found = resource_path(request.query.get("path", ""))
-    if found is None or not found.target.name:
-        raise errors.bad_request("path: expected the path of an object, such as /api/v1/namespaces/default/pods/web")
-    target = found.target
-    kind = next((one for one in KINDS if (one.group, one.resource) == (target.group, target.resource)), None)
-    if kind is None:
-        return json_response({"sentence": "", "next": "", "path": []})
 
-    async def read(wanted: Wanted) -> Any:
-        if isinstance(wanted, ReadPast):
-            return await last_versions(api, who, wanted)
-        if not isinstance(wanted, Read):
-            return ""  # the page shows the log itself
-        if wanted.name:
-            response = await api.ask(ApiRequest(who, get(wanted.kind, wanted.name, wanted.namespace)), REQUEST_SECONDS)
-            return response.object.decode() if response.object is not None else None
-        options = Options(limit=MAX_OBJECTS, label_selector=wanted.labels, field_selector=wanted.fields)
-        response = await api.ask(ApiRequest(who, list_(wanted.kind, wanted.namespace, options)), REQUEST_SECONDS)
-        return [item.decode() for item in response.items or ()]
+async def story(api: Ref[Any], who: Identity, asked: Subject, replay: Replay | None) -> Object:
+    """The writes that led to the object's state, and for a pod with a node why it has that one."""
+    subject = subject_of(asked, await _diagnose(api, who, asked))
+    steps = await run_async(chain(subject), partial(read, api, who))
+    bound = next((step for step in reversed(steps) if step.node and step.subject == subject), None)
+    placement = None if bound is None or replay is None else await _placement(api, who, bound, replay)
+    return {"steps": [_shown(step) for step in steps], "placement": placement}
 
-    reason = await run_async(explain(kind, target.name, target.namespace), read)
-    if reason is None:
-        return json_response({"sentence": "", "next": "", "path": []})
-    return json_response({"sentence": reason.sentence, "next": reason.next, "path": list(reason.path)})
+
+async def _diagnose(api: Ref[Any], who: Identity, asked: Subject) -> Reason | None:
+    return await run_async(explain(asked.kind, asked.name, asked.namespace), partial(read, api, who))
+
+
+async def _placement(api: Ref[Any], who: Identity, bound: Step, replay: Replay) -> Object:
+    pod, objects = bound.subject, {}
+    options = Options(limit=MAX_REPLAYED, at=bound.revision - 1)
+    for kind in (*OF_CLUSTER, *OF_NAMESPACE):
+        asked = list_(kind, pod.namespace if kind in OF_NAMESPACE else "", options)
+        response = await api.ask(ApiRequest(who, asked), REQUEST_SECONDS)
+        if response.items is None or response.continue_token:
+            why = {200: f"there were over {MAX_REPLAYED:,}", 403: "you may not list all"}.get(response.code)
+            text = f"cannot be told: {why or 'the history no longer has the'} {kind.resource}"
+            return {"node": bound.node, "sentence": text, "refused": [], "ranked": []}
+        objects[kind.resource] = response.items
+    return await replay(f"{pod.namespace}/{pod.name}", bound.node, objects)
+
+
+def _shown(step: Step) -> Object:
+    about = step.subject
+    return {
+        "revision": step.revision,
+        "time": step.time,
+        "by": step.by,
+        "did": step.did,
+        "object": about.title,
+        "path": path_of(about.kind.target(about.namespace, about.name)),
+        "cause": step.cause,
+        "fields": list(step.fields),
+    }

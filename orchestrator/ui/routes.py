@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import orjson
 from aiohttp import web
@@ -13,14 +13,19 @@ from orchestrator.apimachinery import errors
 from orchestrator.apiserver.door_messages import MakeLink, OpenSession
 from orchestrator.client.protocol import Identity
 from orchestrator.ui.pages import FOREVER, HEADERS, ROOT, page
-from orchestrator.ui.past import HISTORY, serve_history
-from orchestrator.ui.reasons import WHY, serve_reason
+from orchestrator.ui.past import HISTORY, TIMELINE, serve_history, serve_timeline
 from orchestrator.ui.responses import json_response
+
+if TYPE_CHECKING:
+    from orchestrator.api.custom.catalog import Catalog
+    from orchestrator.ui.reasons import Replay
 
 LINKS = "/podium/v1/links"
 """POST: a link that logs the caller in to the page."""
 SESSION = f"{ROOT}/session"
 """POST ``{"code": ...}``: exchange the code of a link for a token."""
+WHY, CHAIN = "/podium/v1/why", "/podium/v1/chain"
+"""GET with the ``path`` of an object: the root cause of its state; the writes that led to it."""
 MAX_CODE_BYTES = 1024
 REQUEST_SECONDS = 10.0
 
@@ -52,10 +57,11 @@ async def _open_session(api: Ref[Any], request: web.BaseRequest) -> web.Response
         raise errors.method_not_served()
     body = await request.content.read(MAX_CODE_BYTES)
     try:
-        code = orjson.loads(body)["code"]
+        asked = orjson.loads(body)
+        code, tab = asked["code"], asked.get("tab", "")
     except (orjson.JSONDecodeError, KeyError, TypeError) as wrong:
         raise errors.bad_request('expected {"code": ...}') from wrong
-    opened = await api.ask(OpenSession(str(code)), REQUEST_SECONDS)
+    opened = await api.ask(OpenSession(str(code), str(tab)), REQUEST_SECONDS)
     if not opened.token:
         raise errors.unauthorized()
     return json_response({"token": opened.token, "user": opened.user, "expires": opened.expires})
@@ -71,6 +77,17 @@ async def serve_own(api: Ref[Any], request: web.BaseRequest, who: Identity) -> w
     return await OWN[request.path](api, request, who)
 
 
+async def serve_why(
+    api: Ref[Any], request: web.BaseRequest, who: Identity, kinds: Catalog, replay: Replay | None
+) -> web.Response:
+    """Every read of the diagnosis is one of the caller, with the caller's rights."""
+    from orchestrator.ui.reads import asked_about
+    from orchestrator.ui.reasons import reason, story
+
+    asked = asked_about(request, kinds)
+    return json_response(await (reason(api, who, asked) if request.path == WHY else story(api, who, asked, replay)))
+
+
 async def make_link(api: Ref[Any], request: web.BaseRequest, who: Identity) -> web.Response:
     """Every authenticated caller may log in to the page as itself."""
     if request.method != "POST":
@@ -83,7 +100,7 @@ async def make_link(api: Ref[Any], request: web.BaseRequest, who: Identity) -> w
 
 OWN: dict[str, Callable[[Ref[Any], web.BaseRequest, Identity], Awaitable[web.Response]]] = {
     LINKS: make_link,
-    WHY: serve_reason,
     HISTORY: serve_history,
+    TIMELINE: serve_timeline,
 }
 """Routes that check the caller's rights themselves."""

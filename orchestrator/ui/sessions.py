@@ -19,7 +19,7 @@ SESSION_SECONDS = 12 * 3600.0
 ACCOUNT_SESSION_SECONDS = 3600.0
 """Of a ServiceAccount, whose own tokens end after an hour too. A session does not notice the account's deletion."""
 MAX_LINKS = 1000
-"""Links that are not used yet. A new one replaces the oldest."""
+"""Links that have not expired. A new one replaces the oldest."""
 PREFIX = "podium-session."
 """Begins each token, so that other tokens are told apart without a look at their contents."""
 ALGORITHM = "HS256"
@@ -37,24 +37,33 @@ class Sessions:
 
     def __init__(self, secret: bytes | None) -> None:
         self._secret = secret
-        self._links: dict[str, tuple[Identity, float]] = {}
-        """For each one-time login code, oldest first: the user that it logs in, and when it expires."""
+        self._links: dict[str, tuple[Identity, float, str]] = {}
+        """For each one-time login code, oldest first: its user, when it expires, and the tab that used it."""
 
     def link(self, who: Identity, now: float) -> str:
         """A code that ``open`` accepts once."""
-        for code in [code for code, (_, end) in self._links.items() if end <= now]:
+        for code in [code for code, (_, end, _) in self._links.items() if end <= now]:
             del self._links[code]
         while len(self._links) >= MAX_LINKS:
             del self._links[next(iter(self._links))]
         made = secrets.token_urlsafe(32)
-        self._links[made] = who, now + LINK_SECONDS
+        self._links[made] = who, now + LINK_SECONDS, ""
         return made
 
-    def open(self, code: str, now: float) -> Opened | None:
-        """Exchange a code for a session. None: it is unknown, used or too old."""
-        who, end = self._links.pop(code, (None, 0.0))
+    def open(self, code: str, now: float, tab: str = "") -> Opened | None:
+        """Exchange a code for a session. None: it is unknown, used or too old.
+
+        ``tab`` is a secret of the browser's tab, which may ask again: browsers drop answers when the network changes.
+        """
+        who, end, first = self._links.get(code, (None, 0.0, ""))
         if who is None or end <= now or self._secret is None:
             return None
+        if first and not secrets.compare_digest(first.encode(), tab.encode()):
+            return None
+        if tab:
+            self._links[code] = who, end, tab
+        else:
+            del self._links[code]
         import jwt
 
         account = who.user.startswith("system:serviceaccount:")

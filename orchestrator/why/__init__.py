@@ -4,4 +4,5 @@
 generators that yield ``Read`` and receive the objects, so that the command (``cli.verb.why``) and the API server
 (``ui.reasons``) run the same code with the rights of whoever asks. Files in reading order: ``search`` (reads and
 their drivers), ``answer`` (the entry and its table of kinds), then one file for each kind of cause.
+``chain`` and ``fields`` find the writes that led to the state, and ``report`` words them.
 """

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import PODS, SECRETS
-from orchestrator.why.search import Reason, Search, get, log
-from orchestrator.why.text import latest_event, place, sentence, title
+from orchestrator.why.search import Reason, Search, lacks, log
+from orchestrator.why.text import latest_event, listing, place, sentence, title
 
 IMAGE = frozenset(("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "RegistryUnavailable"))
 STARTING = frozenset(("ContainerCreating", "PodInitializing"))
@@ -49,6 +49,8 @@ def why_not_running(pod: Object) -> Search[Reason | None]:
             return (yield from _image(pod, container, waiting))
         if reason in ("CrashLoopBackOff", "RunContainerError", "CreateContainerError", "StartError"):
             return (yield from _crash(pod, container, status, waiting))
+        if reason == "PostStartHookError":
+            return _hook(pod, container, waiting)
         if reason and reason not in STARTING:
             return _configuration(pod, container, waiting)
         if container.get("restartPolicy") != "Always" and container in (pod["spec"].get("initContainers") or ()):
@@ -106,7 +108,7 @@ def _image(pod: Object, container: Object, waiting: Object) -> Search[Reason]:
     detail = BACK_OFF.sub("", sentence(waiting.get("message", "")))
     detail = f": {detail}" if detail else ""
     for secret in pod["spec"].get("imagePullSecrets") or ():
-        if (yield from get(SECRETS, secret["name"], pod["metadata"]["namespace"])) is None:
+        if (yield from lacks(SECRETS, secret["name"], pod["metadata"]["namespace"])):
             return Reason(
                 f"{name}: the {where} cannot be pulled{detail}; secret/{secret['name']} (spec.imagePullSecrets) "
                 "does not exist",
@@ -115,6 +117,14 @@ def _image(pod: Object, container: Object, waiting: Object) -> Search[Reason]:
     return Reason(
         f"{name}: the {where} cannot be pulled{detail}",
         "Correct the name or tag, or set imagePullSecrets if the registry wants a password.",
+    )
+
+
+def _hook(pod: Object, container: Object, waiting: Object) -> Reason:
+    return Reason(
+        f"container {container['name']} of {title(PODS, pod)} is ended because lifecycle.postStart fails: "
+        f"{sentence(waiting.get('message', ''))}",
+        "Correct the hook, or remove it.",
     )
 
 
@@ -171,6 +181,9 @@ def _crash(pod: Object, container: Object, status: Object, waiting: Object) -> S
 def why_not_ready(pod: Object) -> Search[Reason | None]:
     """Containers run, but the pod gets no traffic."""
     name = title(PODS, pod)
+    lingering = _lingering(pod)
+    if lingering is not None:
+        return lingering
     waiting = [container["name"] for container, status in containers(pod) if status and not status.get("ready", True)]
     gates = {gate["conditionType"] for gate in pod["spec"].get("readinessGates") or ()}
     true = {one["type"] for one in (pod.get("status") or {}).get("conditions") or () if one["status"] == "True"}
@@ -185,9 +198,36 @@ def why_not_ready(pod: Object) -> Search[Reason | None]:
             f"{name} is not ready: {sentence(event.get('message', ''))}",
             "Check the path and port of the probe, and the log of the container.",
         )
-    if waiting:
+    return _unprobed(pod, next(one for one, _ in containers(pod) if one["name"] == waiting[0])) if waiting else None
+
+
+def _unprobed(pod: Object, container: Object) -> Reason:
+    """A container whose readiness probe has no result."""
+    name, probe = container["name"], container.get("readinessProbe") or {}
+    said = f"{title(PODS, pod)} is not ready: container {name}"
+    port = (probe.get("httpGet") or probe.get("tcpSocket") or {}).get("port")
+    names = [one["name"] for one in container.get("ports") or () if one.get("name")]
+    if isinstance(port, str) and port not in names and not port.isdecimal():
         return Reason(
-            f"{name} is not ready: container {waiting[0]} has not passed its readiness probe yet",
-            f"Wait, or read its log: kubectl logs{place(pod)} {pod['metadata']['name']} -c {waiting[0]}",
+            f"{said} has no port named {port}, which its readinessProbe asks; it has {listing(names)}",
+            "Correct the port of the probe.",
         )
-    return None
+    delay = probe.get("initialDelaySeconds")
+    begins = f", which begins {delay} s after its start (initialDelaySeconds)" if delay else ""
+    return Reason(
+        f"{said} has not passed its readiness probe yet{begins}",
+        f"Wait, or read its log: kubectl logs{place(pod)} {pod['metadata']['name']} -c {name}",
+    )
+
+
+def _lingering(pod: Object) -> Reason | None:
+    """A pod that should end, and of whose containers some have succeeded while others go on."""
+    statuses = (pod.get("status") or {}).get("containerStatuses") or ()
+    done = [one["name"] for one in statuses if "terminated" in (one.get("state") or {})]
+    running = [one["name"] for one in statuses if "running" in (one.get("state") or {})]
+    if not done or not running or pod["spec"].get("restartPolicy") == "Always":
+        return None
+    return Reason(
+        f"{title(PODS, pod)} does not complete: container {listing(done)} has ended, but {listing(running)} still runs",
+        "Wait. If that is a sidecar, move it to initContainers with restartPolicy: Always, so that it ends by itself.",
+    )

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (
     CONFIGMAPS,
+    CUSTOMRESOURCEDEFINITIONS,
     JOBS,
     NAMESPACES,
     PERSISTENTVOLUMECLAIMS,
@@ -14,11 +17,14 @@ from orchestrator.client.kinds import (
     Kind,
 )
 from orchestrator.why.search import Reason, Search, items
+from orchestrator.why.storage import users_of
 from orchestrator.why.text import listing, place, sentence, title
 
 FOREGROUND, ORPHAN = "foregroundDeletion", "orphan"
 CLAIM_IN_USE = "kubernetes.io/pvc-protection"
+DEFINITION_IN_USE = "customresourcecleanup.apiextensions.k8s.io"
 PROTECTION = {
+    DEFINITION_IN_USE: "objects of its kind are left",
     CLAIM_IN_USE: "a pod still uses it",
     "kubernetes.io/pv-protection": "a claim is still bound to it",
     "kubernetes.io/vac-protection": "a claim or volume still names it",
@@ -43,12 +49,14 @@ def why_deleting(kind: Kind, obj: Object) -> Search[Reason | None]:
     if held == FOREGROUND:
         return (yield from _dependent(name, obj))
     if held == CLAIM_IN_USE:
-        users = yield from _users(obj)
+        users = listing((title(PODS, pod) for pod in (yield from users_of(obj))), none="")
         if users:
             return Reason(
                 f"{name} was deleted, but {users} still uses it (metadata.finalizers: {held})",
                 f"It goes as soon as {users} is deleted.",
             )
+    if held == DEFINITION_IN_USE and (waits := (yield from _instances(name, obj))) is not None:
+        return waits
     if held in PROTECTION:
         return Reason(
             f"{name} was deleted, but {PROTECTION[held]} (metadata.finalizers: {held})",
@@ -61,19 +69,28 @@ def why_deleting(kind: Kind, obj: Object) -> Search[Reason | None]:
     )
 
 
-def _users(claim: Object) -> Search[str]:
-    """The pods that mount the claim."""
-    meta = claim["metadata"]
-    pods = yield from items(PODS, meta["namespace"])
-    return listing(
-        (
-            title(PODS, pod)
-            for pod in pods
-            for volume in pod["spec"].get("volumes") or ()
-            if (volume.get("persistentVolumeClaim") or {}).get("claimName") == meta["name"]
-        ),
-        none="",
+def _instances(name: str, definition: Object) -> Search[Reason | None]:
+    """A CustomResourceDefinition stays until all of its objects are gone."""
+    held = yield from _first_held([_kind_of(definition)], "")
+    return (
+        None if held is None else Reason(f"{name} was deleted, and waits for its objects: {held.sentence}", held.next)
     )
+
+
+def _kind_of(definition: Object) -> Kind:
+    spec = definition["spec"]
+    version = next((one["name"] for one in spec["versions"] if one.get("served")), spec["versions"][0]["name"])
+    return Kind(spec["group"], version, spec["names"]["plural"], spec["names"]["kind"], spec["scope"] == "Namespaced")
+
+
+def _first_held(kinds: Iterable[Kind], namespace: str) -> Search[Reason | None]:
+    """Why the first object of these kinds that was deleted is still there."""
+    for kind in kinds:
+        for one in (yield from items(kind, namespace)):
+            held = yield from why_deleting(kind, one)
+            if held is not None:
+                return held
+    return None
 
 
 def _dependent(name: str, obj: Object) -> Search[Reason]:
@@ -119,12 +136,19 @@ def _namespace(name: str, obj: Object) -> Search[Reason]:
     ]
     if not found:
         return Reason(f"{name} is being deleted with everything in it", "Wait until its pods have ended.")
-    for kind in (PODS, PERSISTENTVOLUMECLAIMS, CONFIGMAPS, SERVICES):
-        for one in (yield from items(kind, obj["metadata"]["name"])):
-            held = yield from why_deleting(kind, one)
-            if held is not None:
-                return Reason(f"{name} was deleted, but something in it is left: {held.sentence}", held.next)
+    left, namespace = f"{name} was deleted, but something in it is left", obj["metadata"]["name"]
+    definitions = yield from items(CUSTOMRESOURCEDEFINITIONS)
+    custom = [_kind_of(one) for one in definitions if any(f"{one['metadata']['name']} has" in text for text in found)]
+    held = yield from _first_held((PODS, PERSISTENTVOLUMECLAIMS, CONFIGMAPS, SERVICES, *custom), namespace)
+    if held is not None:
+        return Reason(f"{left}: {held.sentence}", held.next)
+    for pod in (yield from items(PODS, namespace))[:1]:
+        grace = pod["metadata"].get("deletionGracePeriodSeconds", 30)
+        return Reason(
+            f"{left}: {title(PODS, pod)} has {grace} s to end (terminationGracePeriodSeconds)",
+            f"Wait, or ask: podium why{place(pod)} {title(PODS, pod)}",
+        )
     return Reason(
-        f"{name} was deleted, but something in it is left: {'; '.join(found)}",
+        f"{left}: {'; '.join(found)}",
         "Delete or repair what is named there; an APIService without a server blocks the deletion too.",
     )

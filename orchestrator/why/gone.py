@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.client import kinds
 from orchestrator.client.kinds import DEPLOYMENTS, NODES, Kind
-from orchestrator.why.search import Reason, Search, get
-from orchestrator.why.text import place
+from orchestrator.why.pod import DISRUPTED
+from orchestrator.why.search import Reason, Search, get, lacks
+from orchestrator.why.text import author, condition, place
 
 BUILT_IN = {one.kind: one for one in vars(kinds).values() if isinstance(one, Kind)}
 
@@ -20,24 +22,25 @@ def why_gone(title: str, where: str, versions: Sequence[Object]) -> Search[Reaso
     marked = [one for one in versions if one.get("deleted") or one["object"]["metadata"].get("deletionTimestamp")]
     last = (marked or versions)[0 if marked else -1]
     meta = last["object"]["metadata"]
-    moment = meta.get("deletionTimestamp") or last.get("time")
+    moment = rfc3339(parse_time(last["time"])) if last.get("time") else meta.get("deletionTimestamp")
     said = f"{title} no longer exists{where}"
     if marked:
-        said += f": {_author(last['by'])} deleted it{f' at {moment}' if moment else ''}"
+        said += f": {author(last['by'])} deleted it{f' at {moment}' if moment else ''}"
+    node = (last["object"].get("spec") or {}).get("nodeName")
+    if node and last["by"].endswith("/pod-garbage-collector") and (yield from lacks(NODES, node)):
+        again = "Its workload replaces it, if it has one; otherwise create it again, for another node."
+        return Reason(f"{said}, because its node {node} does not exist (spec.nodeName)", again)
+    disrupted = condition(last["object"], "DisruptionTarget") if title.startswith("pod/") else None
+    if disrupted is not None and disrupted["status"] == "True":
+        return Reason(
+            f"{said}. It {DISRUPTED.get(disrupted.get('reason', ''), 'was disrupted')}",
+            "Its workload replaces it, if it has one; otherwise create it again.",
+        )
     owners = meta.get("ownerReferences") or ()
     owner = next((one for one in owners if one.get("controller")), next(iter(owners), None))
     if owner is None:
-        node = (last["object"].get("spec") or {}).get("nodeName")
-        if node and not marked and (yield from get(NODES, node)) is None:
-            return Reason(f"{said}, because its node {node} does not exist (spec.nodeName)", "Create it again.")
         return Reason(said, f"podium undelete{place(last['object'])} {title} creates it again.")
     return (yield from _by_owner(said, owner, meta.get("namespace", "")))
-
-
-def _author(by: str) -> str:
-    if "/controllers/" in by:
-        return f"the {by.rpartition('/')[2]} controller"
-    return by or "an unknown user"
 
 
 def _by_owner(said: str, owner: Object, namespace: str) -> Search[Reason]:
@@ -45,6 +48,8 @@ def _by_owner(said: str, owner: Object, namespace: str) -> Search[Reason]:
     if kind is None:
         return Reason(f"{said}; it belonged to {parent}", f"podium why {parent}")
     alive = yield from get(kind, owner["name"], namespace)
+    if alive is None and not (yield from lacks(kind, owner["name"], namespace)):
+        return Reason(f"{said}; it belonged to {parent}", f"podium why {parent}")
     if alive is None or alive["metadata"]["uid"] != owner["uid"]:
         return Reason(
             f"{said}, because its owner {parent} (metadata.ownerReferences) is gone",

@@ -9,9 +9,9 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PODS
 from orchestrator.why.node import why_node
-from orchestrator.why.search import Reason, Search, get, items
-from orchestrator.why.storage import why_claim
-from orchestrator.why.text import condition, labels, listing, pairs, sentence, taint_text, title
+from orchestrator.why.search import Reason, Search, get, items, lacks
+from orchestrator.why.storage import claim_of, users_of, why_claim
+from orchestrator.why.text import condition, labels, latest_event, listing, pairs, sentence, taint_text, title
 
 COMPARE = "Compare the pod's spec with the nodes: kubectl describe nodes"
 SYSTEM = "node.kubernetes.io/"
@@ -69,25 +69,44 @@ def _unbound_claim(pod: Object) -> Search[Reason | None]:
     """The reason of the first claim of the pod that is missing or not bound."""
     namespace = pod["metadata"]["namespace"]
     for volume in pod["spec"].get("volumes") or ():
-        source = volume.get("persistentVolumeClaim")
-        if source is None:
-            continue
-        claim = yield from get(PERSISTENTVOLUMECLAIMS, source["claimName"], namespace)
-        if claim is None:
-            return Reason(
-                f"{title(PODS, pod)} needs persistentvolumeclaim/{source['claimName']}, which does not exist",
+        name = claim_of(pod, volume)
+        claim = (yield from get(PERSISTENTVOLUMECLAIMS, name, namespace)) if name else None
+        if claim is not None:
+            found = yield from _unusable(pod, claim)
+        elif name and (yield from lacks(PERSISTENTVOLUMECLAIMS, name, namespace)):
+            refused = yield from latest_event(pod, "FailedBinding")
+            detail = "" if refused is None else f": {sentence(refused.get('message', ''))}"
+            found = Reason(
+                f"{title(PODS, pod)} needs persistentvolumeclaim/{name}, which does not exist{detail}",
                 f"Create the claim in {namespace}, or correct spec.volumes[{volume['name']}].",
             )
-        found = yield from why_claim(claim, used=True)
+        else:
+            continue
         if found is not None:
             return found
     return None
 
 
+def _unusable(pod: Object, claim: Object) -> Search[Reason | None]:
+    needs = f"{title(PODS, pod)} needs {title(PERSISTENTVOLUMECLAIMS, claim)}"
+    if claim["metadata"].get("deletionTimestamp"):
+        return Reason(f"{needs}, which is being deleted", "Wait until it is gone, and create the claim again.")
+    if "ReadWriteOncePod" in (claim["spec"].get("accessModes") or ()):
+        users = [one for one in (yield from users_of(claim)) if one["spec"].get("nodeName")]
+        if users:
+            return Reason(
+                f"{needs}, which {title(PODS, users[0])} uses and only one pod may (accessModes ReadWriteOncePod)",
+                f"Wait until {title(PODS, users[0])} is gone, or give each pod a claim of its own.",
+            )
+    return (yield from why_claim(claim, used=True))
+
+
 def _refused(name: str, pod: Object, nodes: Sequence[Object], message: str, *, pinned: bool) -> Reason:
+    reasons = message.partition("available: ")[2].partition(". preemption")[0]
+    if not nodes and reasons:  # the user may not list them
+        return Reason(f"{name} fits no node: {reasons}", "Change what it names, or ask an administrator for nodes.")
     if not nodes:
         return Reason(f"{name} has no node: the cluster has none", "Add a node.")
-    reasons = message.partition("available: ")[2].partition(". preemption")[0]
     counted = [(int(count), text.rstrip(".")) for count, text in _PART.findall(reasons)]
     if pinned:  # the other nodes refuse it on purpose
         counted = [one for one in counted if "NodeAffinity" not in one[1] and "affinity/selector" not in one[1]]
@@ -216,12 +235,16 @@ def _room(name: str, pod: Object, nodes: Sequence[Object], resource: str) -> Rea
 
 
 def requested(pod: Object, resource: str) -> Quantity:
-    """The sum over the containers. Init containers, which run before them, can only ask for more at a time."""
+    """What the pod as a whole asks for, else the sum over its containers or the most of one init container."""
+    whole = ((pod["spec"].get("resources") or {}).get("requests") or {}).get(resource)
+    if whole is not None:
+        return Quantity.parse(whole)
 
     def largest(containers: Sequence[Object]) -> list[Quantity]:
         return [
             Quantity.parse(((one.get("resources") or {}).get("requests") or {}).get(resource, 0)) for one in containers
         ]
 
-    total = sum(largest(pod["spec"]["containers"]), Quantity.of(0))
-    return max([total, *largest(pod["spec"].get("initContainers") or ())])
+    first = pod["spec"].get("initContainers") or ()
+    sidecars = [one for one in first if one.get("restartPolicy") == "Always"]
+    return max([sum(largest([*pod["spec"]["containers"], *sidecars]), Quantity.of(0)), *largest(first)])

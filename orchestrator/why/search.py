@@ -23,6 +23,14 @@ class Read(msgspec.Struct, frozen=True):
     fields: str = ""
 
 
+class Lacks(msgspec.Struct, frozen=True):
+    """Whether an object is known not to exist. False also if the user may not read it."""
+
+    kind: Kind
+    namespace: str
+    name: str
+
+
 class ReadPast(msgspec.Struct, frozen=True):
     """The last versions of an object that may be deleted, the oldest first, as ``/podium/v1/history`` has them.
 
@@ -32,6 +40,30 @@ class ReadPast(msgspec.Struct, frozen=True):
     kind: Kind
     namespace: str
     name: str
+    limit: int = 5
+    before: int = 0
+    """Only versions before this revision; 0: all."""
+    status: bool = True
+    """Whether versions in which only the status changed are included."""
+
+
+class Subject(msgspec.Struct, frozen=True):
+    """An object, by its name."""
+
+    kind: Kind
+    namespace: str
+    name: str
+
+    @property
+    def title(self) -> str:
+        """Such as ``deployment/web``."""
+        return f"{self.kind.kind.lower()}/{self.name}"
+
+
+class ReadChange(msgspec.Struct, frozen=True):
+    """The ``Subject`` that was written at a revision; None if that is not recorded, or may not be read."""
+
+    revision: int
 
 
 class ReadLog(msgspec.Struct, frozen=True):
@@ -44,7 +76,7 @@ class ReadLog(msgspec.Struct, frozen=True):
     """The log of the run before the current one."""
 
 
-Wanted = Read | ReadPast | ReadLog
+Wanted = Read | Lacks | ReadPast | ReadChange | ReadLog
 Search = Generator[Wanted, Any, Result]
 
 
@@ -66,6 +98,11 @@ def get(kind: Kind, name: str, namespace: str = "") -> Search[Object | None]:
     """The object; None if it does not exist or may not be read."""
     found: Object | None = yield Read(kind, namespace, name)
     return found
+
+
+def lacks(kind: Kind, name: str, namespace: str = "") -> Search[bool]:
+    missing: bool = yield Lacks(kind, namespace, name)
+    return missing
 
 
 def items(kind: Kind, namespace: str = "", *, labels: str = "", fields: str = "") -> Search[list[Object]]:

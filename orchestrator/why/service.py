@@ -16,7 +16,8 @@ from orchestrator.client.kinds import (
     SERVICES,
     STATEFULSETS,
 )
-from orchestrator.why.search import Reason, Search, get, items
+from orchestrator.why.policy import why_isolated
+from orchestrator.why.search import Reason, Search, get, items, lacks
 from orchestrator.why.text import is_true, labels, latest_event, listing, pairs, place, title
 from orchestrator.why.workload import why_workload, worst
 
@@ -40,7 +41,7 @@ def why_service(service: Object) -> Search[Reason | None]:
     if wrong is not None:
         return wrong
     if any(is_true(pod, "Ready") for pod in pods) or spec.get("publishNotReadyAddresses"):
-        return (yield from _no_address(name, service))
+        return (yield from why_isolated(name, service, pods)) or (yield from _no_address(name, service))
     found = yield from worst(pods)
     if found is None:
         return Reason(
@@ -124,9 +125,7 @@ def _no_match(name: str, selector: Object, pods: Sequence[Object], elsewhere: Se
 
 
 def _wrong_port(name: str, ports: Sequence[Object], pods: Sequence[Object]) -> Reason | None:
-    declared = [
-        port for pod in pods for container in pod["spec"]["containers"] for port in container.get("ports") or ()
-    ]
+    declared = [port for pod in pods for port in _ports(pod)]
     names, numbers = {port.get("name") for port in declared}, {port["containerPort"] for port in declared}
     for port in ports:
         target = port.get("targetPort", port["port"])
@@ -141,7 +140,40 @@ def _wrong_port(name: str, ports: Sequence[Object], pods: Sequence[Object]) -> R
                 f"{listing(str(one) for one in numbers)} only",
                 "Correct targetPort, unless a program listens there that containerPort does not mention.",
             )
+        protocols = {
+            one.get("protocol", "TCP") for one in declared if target in (one.get("name"), one["containerPort"])
+        }
+        if protocols and port.get("protocol", "TCP") not in protocols:
+            return Reason(
+                f"{name} sends port {port['port']} by {port.get('protocol', 'TCP')} (protocol), and its pods declare "
+                f"{target} for {listing(protocols)} only",
+                "Correct the protocol of the Service's port.",
+            )
+        others = [pod for pod in pods if isinstance(target, str) and not _has_port(pod, target)]
+        if others:
+            return Reason(
+                f"{name} also selects {listing(title(PODS, pod) for pod in others)} (spec.selector), where no port is "
+                f"named {target} (targetPort)",
+                "Add a label to spec.selector that tells the applications apart, or name the port in these pods.",
+            )
     return None
+
+
+def _has_port(pod: Object, name: str) -> bool:
+    return any(port.get("name") == name for port in _ports(pod))
+
+
+def _ports(pod: Object) -> list[Object]:
+    """Sidecars are init containers."""
+    containers = (*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ()))
+    return [port for container in containers for port in container.get("ports") or ()]
+
+
+def why_endpoints(obj: Object) -> Search[Reason | None]:
+    """Endpoints and EndpointSlices are as their Service makes them."""
+    meta = obj["metadata"]
+    service = yield from get(SERVICES, labels(obj).get("kubernetes.io/service-name", meta["name"]), meta["namespace"])
+    return None if service is None else (yield from why_service(service))
 
 
 def why_ingress(ingress: Object) -> Search[Reason | None]:
@@ -154,6 +186,8 @@ def why_ingress(ingress: Object) -> Search[Reason | None]:
             continue
         service = yield from get(SERVICES, wanted["name"], namespace)
         if service is None:
+            if not (yield from lacks(SERVICES, wanted["name"], namespace)):
+                continue
             return Reason(
                 f"{name} leads to service/{wanted['name']}, which does not exist in {namespace}",
                 "Create the Service, or correct the backend.",
@@ -172,7 +206,7 @@ def why_ingress(ingress: Object) -> Search[Reason | None]:
             return Reason(found.sentence, found.next, (name, *found.path))
     for one in spec.get("tls") or ():
         secret = one.get("secretName")
-        if secret and (yield from get(SECRETS, secret, namespace)) is None:
+        if secret and (yield from lacks(SECRETS, secret, namespace)):
             return Reason(
                 f"{name} has no certificate: secret/{secret} (spec.tls) does not exist in {namespace}",
                 f"kubectl create secret tls{place(ingress)} {secret} --cert=FILE --key=FILE",

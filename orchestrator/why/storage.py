@@ -6,14 +6,28 @@ from collections.abc import Sequence
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, STORAGECLASSES
-from orchestrator.why.search import Reason, Search, get, items
+from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
+from orchestrator.why.search import Reason, Search, get, items, lacks
 from orchestrator.why.text import latest_event, listing, sentence, title
 
 NO_PROVISIONER = "kubernetes.io/no-provisioner"
 SELECTED = "volume.kubernetes.io/selected-node"
 """The scheduler sets it on a claim whose volume it wants for a node."""
 DEFAULT = "storageclass.kubernetes.io/is-default-class"
+
+
+def claim_of(pod: Object, volume: Object) -> str:
+    """The name of the claim behind a volume of a pod; "" for other volumes."""
+    if volume.get("ephemeral") is not None:
+        return f"{pod['metadata']['name']}-{volume['name']}"
+    return str((volume.get("persistentVolumeClaim") or {}).get("claimName", ""))
+
+
+def users_of(claim: Object) -> Search[list[Object]]:
+    """The pods that have the claim among their volumes."""
+    meta = claim["metadata"]
+    pods = yield from items(PODS, meta["namespace"])
+    return [pod for pod in pods if any(claim_of(pod, one) == meta["name"] for one in pod["spec"].get("volumes") or ())]
 
 
 def why_claim(claim: Object, *, used: bool = False) -> Search[Reason | None]:
@@ -35,9 +49,16 @@ def why_claim(claim: Object, *, used: bool = False) -> Search[Reason | None]:
         )
     if spec.get("volumeName"):
         volume = yield from get(PERSISTENTVOLUMES, spec["volumeName"])
-        if volume is None:
+        if volume is None and (yield from lacks(PERSISTENTVOLUMES, spec["volumeName"])):
             return Reason(
                 f"{name} wants spec.volumeName {spec['volumeName']}, which does not exist", "Create the volume."
+            )
+        holder = ((volume or {}).get("spec") or {}).get("claimRef") or {}
+        if holder.get("uid") not in (None, claim["metadata"].get("uid")):
+            return Reason(
+                f"{name} wants spec.volumeName {spec['volumeName']}, which belongs to "
+                f"persistentvolumeclaim/{holder.get('name')} in {holder.get('namespace')} (spec.claimRef)",
+                "Use that claim, or name another volume in a new claim.",
             )
     if not wanted:
         return Reason(
@@ -49,7 +70,7 @@ def why_claim(claim: Object, *, used: bool = False) -> Search[Reason | None]:
         misfit = _misfit(name, spec, (yield from items(PERSISTENTVOLUMES)))
         if misfit is not None:
             return misfit
-    if found is None:
+    if found is None and (yield from lacks(STORAGECLASSES, wanted)):
         classes = yield from items(STORAGECLASSES)
         known = listing(one["metadata"]["name"] for one in classes)
         volumes = yield from items(PERSISTENTVOLUMES)
@@ -75,7 +96,8 @@ def why_claim(claim: Object, *, used: bool = False) -> Search[Reason | None]:
         return Reason(
             f"{name} waits for a PersistentVolume of class {wanted} that has {_wishes(spec)}", "Create such a volume."
         )
-    return Reason(f"{name} waits for the provisioner {provisioner}", f"Check that {provisioner} runs.")
+    provisioner = provisioner or f"of storageclass/{wanted}"
+    return Reason(f"{name} waits for the provisioner {provisioner}", f"Check that the provisioner {provisioner} runs.")
 
 
 def _misfit(name: str, spec: Object, volumes: Sequence[Object]) -> Reason | None:

@@ -81,3 +81,12 @@ def latest_event(obj: Object, *reasons: str) -> Search[Object | None]:
     found = yield from items(EVENTS, obj["metadata"].get("namespace") or "default", fields=fields)
     matching = [event for event in found if event.get("reason") in reasons]
     return max(matching, key=last_seen, default=None)
+
+
+def author(by: str) -> str:
+    """The writer of a change, as a sentence names it."""
+    if by.startswith("control-plane/controllers/"):
+        return f"the {by.rpartition('/')[2]} controller"
+    if by.startswith("system:node:"):
+        return f"the kubelet of {by.removeprefix('system:node:')}"
+    return "the scheduler" if by in ("system:kube-scheduler", "control-plane/scheduler") else by or "an unknown user"

@@ -7,10 +7,8 @@ from collections.abc import Sequence
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.client.kinds import (
-    CRONJOBS,
     DAEMONSETS,
     DEPLOYMENTS,
-    JOBS,
     NODES,
     PODS,
     REPLICASETS,
@@ -20,8 +18,19 @@ from orchestrator.client.kinds import (
     Kind,
 )
 from orchestrator.why.pod import why_pod
-from orchestrator.why.search import Reason, Search, get, items
-from orchestrator.why.text import condition, is_true, latest_event, listing, pairs, place, sentence, taint_text, title
+from orchestrator.why.search import Reason, Search, items, lacks
+from orchestrator.why.text import (
+    condition,
+    is_true,
+    labels,
+    latest_event,
+    listing,
+    pairs,
+    place,
+    sentence,
+    taint_text,
+    title,
+)
 
 EXAMINED_PODS = 20
 """Pods that are examined until one explains the workload."""
@@ -37,7 +46,7 @@ def why_workload(kind: Kind, obj: Object) -> Search[Reason | None]:
     else:
         wanted, ready = spec.get("replicas", 1), status.get("readyReplicas", 0)
     updated = _updated(kind, obj)
-    refused = yield from _refusal(kind, obj)
+    refused = yield from refusal(kind, obj)
     if refused is not None and (ready < wanted or updated < wanted):
         return refused
     if spec.get("paused") and updated < wanted:
@@ -55,11 +64,43 @@ def why_workload(kind: Kind, obj: Object) -> Search[Reason | None]:
         command = f"kubectl scale{place(obj)} {name} --replicas=1"
         return Reason(f"{name} has no pods because spec.replicas is 0", command)
     pods = yield from _pods(kind, obj)
-    found = yield from worst(pods)
+    found = (
+        (yield from _outdated(kind, obj, pods)) or (yield from worst(pods)) or (yield from _awaited(kind, obj, pods))
+    )
     if found is not None:
         return Reason(found.sentence, found.next, (name, *found.path))
     return Reason(
         f"{name} has {ready} of {wanted} pods ready; the others are starting", f"podium wait{place(obj)} {name}"
+    )
+
+
+def _awaited(kind: Kind, obj: Object, pods: Sequence[Object]) -> Search[Reason | None]:
+    """Workloads that start a pod only when its predecessor is gone."""
+    recreates = (obj["spec"].get("strategy") or {}).get("type") == "Recreate"
+    ending = next((pod for pod in pods if pod["metadata"].get("deletionTimestamp")), None)
+    if ending is None or not (recreates or kind in (STATEFULSETS, DAEMONSETS)):
+        return None
+    found = yield from why_pod(ending)
+    if found is None:
+        return None
+    rule = " (spec.strategy.type Recreate)" if recreates else ""
+    said = f"{title(kind, obj)} starts a new pod only when the old one is gone{rule}: {found.sentence}"
+    return Reason(said, found.next, (title(PODS, ending), *found.path))
+
+
+def _outdated(kind: Kind, obj: Object, pods: Sequence[Object]) -> Search[Reason | None]:
+    """A StatefulSet that updates its pods in order does not replace one that is not ready, even to repair it."""
+    if kind != STATEFULSETS or obj["spec"].get("podManagementPolicy") == "Parallel":
+        return None
+    current = (obj.get("status") or {}).get("updateRevision")
+    found = yield from worst([pod for pod in pods if labels(pod).get("controller-revision-hash") != current])
+    if found is None:
+        return None
+    return Reason(
+        f"{title(kind, obj)} does not roll out its new template while a pod of an older one is not ready: "
+        f"{found.sentence}",
+        f"kubectl delete{place(obj)} {found.path[0]}",
+        found.path,
     )
 
 
@@ -90,8 +131,15 @@ def _unfinished(kind: Kind, obj: Object, wanted: int, updated: int) -> Search[Re
             "(spec.updateStrategy.rollingUpdate.partition)",
             "Set the partition to 0 to update them all.",
         )
+    if status.get("numberMisscheduled"):
+        stray = yield from worst((yield from _pods(kind, obj)))
+        if stray is not None:
+            return Reason(stray.sentence, stray.next, (name, *stray.path))
     if updated < wanted or status.get("unavailableReplicas") or status.get("numberUnavailable"):
-        found = yield from worst((yield from _pods(kind, obj)))
+        pods = yield from _pods(kind, obj)
+        found = yield from worst(pods)
+        if found is None and (awaited := (yield from _awaited(kind, obj, pods))) is not None:
+            return Reason(awaited.sentence, awaited.next, (name, *awaited.path))
         if found is not None:
             return Reason(
                 f"{name} cannot finish its rollout, and older pods still serve: {found.sentence}",
@@ -108,7 +156,7 @@ def _unfinished(kind: Kind, obj: Object, wanted: int, updated: int) -> Search[Re
     governing = spec.get("serviceName")
     if kind != STATEFULSETS or not governing:
         return None
-    if (yield from get(SERVICES, governing, obj["metadata"]["namespace"])) is not None:
+    if not (yield from lacks(SERVICES, governing, obj["metadata"]["namespace"])):
         return None
     return Reason(
         f"{name} runs, but its pods have no names in DNS: service/{governing} (spec.serviceName) does not exist",
@@ -137,7 +185,7 @@ def _pods(kind: Kind, obj: Object) -> Search[list[Object]]:
     return [pod for pod in found if chosen.matches(pod["metadata"].get("labels") or {})]
 
 
-def _refusal(kind: Kind, obj: Object) -> Search[Reason | None]:
+def refusal(kind: Kind, obj: Object) -> Search[Reason | None]:
     """The API server refuses new pods: a quota, pod security, a webhook, a missing ServiceAccount."""
     failed = condition(obj, "ReplicaFailure")
     message = sentence(failed.get("message", "")) if failed is not None and failed["status"] == "True" else ""
@@ -159,6 +207,8 @@ def _refusal(kind: Kind, obj: Object) -> Search[Reason | None]:
         )
     if "admission webhook" in message or "failed calling webhook" in message:
         return Reason(f"{name} cannot create pods: {message}", "Ask whoever runs the webhook, or repair its Service.")
+    if "AdmissionPolicy" in message:
+        return Reason(f"{name} cannot create pods: {message}", "Change spec.template as the policy demands.")
     if "must specify" in message:
         return Reason(
             f"{name} cannot create pods: {message}",
@@ -182,63 +232,6 @@ def _no_node(name: str, obj: Object) -> Search[Reason | None]:
         f"{name} has no pods: no node passes its affinity and tolerations (taints of the nodes: {taints})",
         "Add a toleration to the template, or correct its affinity.",
     )
-
-
-def why_job(job: Object) -> Search[Reason | None]:
-    name, spec = title(JOBS, job), job["spec"]
-    if is_true(job, "Complete"):
-        return None
-    if spec.get("suspend"):
-        command = f'kubectl patch{place(job)} {name} -p \'{{"spec":{{"suspend":false}}}}\''
-        return Reason(f"{name} is suspended (spec.suspend)", command)
-    pods = yield from items(
-        PODS, job["metadata"]["namespace"], labels=pairs((spec.get("selector") or {}).get("matchLabels") or {})
-    )
-    failed = condition(job, "Failed")
-    found = yield from worst([pod for pod in pods if (pod.get("status") or {}).get("phase") != "Succeeded"])
-    if failed is not None and failed["status"] == "True":
-        cause = f": {found.sentence}" if found is not None else ""
-        retries, seconds = spec.get("backoffLimit", 6), spec.get("activeDeadlineSeconds")
-        limit = {
-            "BackoffLimitExceeded": f"its pods failed more than {retries} times (spec.backoffLimit)",
-            "DeadlineExceeded": f"it took longer than {seconds} s (spec.activeDeadlineSeconds)",
-        }.get(failed.get("reason", ""), sentence(failed.get("message", "")))
-        again = "Correct the template, delete the Job and create it again."
-        return Reason(f"{name} failed because {limit}{cause}", found.next if found and found.next else again, (name,))
-    refused = yield from _refusal(JOBS, job)
-    if refused is not None and not pods:
-        return refused
-    return None if found is None else Reason(found.sentence, found.next, (name, *found.path))
-
-
-def why_cronjob(cronjob: Object) -> Search[Reason | None]:
-    name, spec, status = title(CRONJOBS, cronjob), cronjob["spec"], cronjob.get("status") or {}
-    if spec.get("suspend"):
-        return Reason(f"{name} starts no Jobs: it is suspended (spec.suspend)", "Set spec.suspend to false.")
-    event = yield from latest_event(
-        cronjob, "UnknownTimeZone", "UnparseableSchedule", "MissSchedule", "TooManyMissedTimes", "FailedCreate"
-    )
-    if event is not None:
-        return Reason(
-            f"{name} started no Job: {sentence(event.get('message', ''))}",
-            "Raise the quota, or delete old Jobs."
-            if "quota" in event.get("message", "")
-            else "Correct its schedule or template.",
-        )
-    if spec.get("concurrencyPolicy") == "Forbid" and status.get("active"):
-        running = status["active"][0]["name"]
-        return Reason(
-            f"{name} starts no other Job while job/{running} runs (concurrencyPolicy Forbid)",
-            f"podium why{place(cronjob)} job/{running}, or set concurrencyPolicy to Replace.",
-        )
-    jobs = yield from items(JOBS, cronjob["metadata"]["namespace"])
-    uid = cronjob["metadata"].get("uid")
-    mine = [job for job in jobs if any(owner["uid"] == uid for owner in job["metadata"].get("ownerReferences") or ())]
-    if mine:
-        latest = max(mine, key=lambda job: str(job["metadata"]["creationTimestamp"]))
-        found = yield from why_job(latest)
-        return None if found is None else Reason(found.sentence, found.next, (name, *found.path))
-    return None
 
 
 def why_replicaset(obj: Object) -> Search[Reason | None]:

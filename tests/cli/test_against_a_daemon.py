@@ -197,10 +197,44 @@ def test_ui_prints_a_link_that_works_once(podium: Podium) -> None:
 def test_why_names_the_cause_and_the_next_step(podium: Podium) -> None:
     spec = "{selector: {a: b}, ports: [{port: 80}]}"
     podium.says("apply", "-f", "-", stdin=f"{{apiVersion: v1, kind: Service, metadata: {{name: lost}}, spec: {spec}}}")
-    (line,) = podium.says("why", "service/lost").splitlines()
+    (line,) = podium.says("why", "service/lost", "--short").splitlines()
     cause, _, step = line.partition(". Next: ")
     assert cause == "service/lost has no endpoints: no pod has the labels of spec.selector a=b"
     assert step.startswith("Correct spec.selector")
+
+
+@pytest.mark.usefixtures("web")
+def test_why_tells_who_made_a_pod_and_why_it_has_its_node(podium: Podium) -> None:
+    name = podium.says("get", "pods", "-l", "app=web", "-o", "name").split()[0]
+    first, *others = podium.says("why", name).splitlines()
+    assert first == f"{name} is as it should be"
+    assert any(line.endswith(f"the replicaset controller created {name}") for line in others), others
+    told = json.loads(podium.says("why", name, "--json"))
+    assert told["steps"][0]["object"] == "deployment/web"
+    assert told["placement"]["node"] == told["placement"]["ranked"][0]["node"]
+
+
+def test_a_simulated_daemon_takes_faults(podium: Podium) -> None:
+    podium.says("fault", "refuse", "403", "--path", "configmaps", "--times", "1", "--message", "not now")
+    assert "not now" in podium.refuses("get", "configmaps")
+    podium.says("get", "configmaps")
+    assert podium.says("fault", "clock-skew", "0", "-l", "kubernetes.io/os=linux").count("node-") == 3
+    assert "needs a simulated disk" in podium.refuses("fault", "slow-disk", "1")
+    assert "needs virtual time" in podium.refuses("advance", "1h")
+
+
+@pytest.mark.parametrize("allowed", [False, True])
+def test_a_daemon_with_real_containers_takes_faults_only_by_its_setting(tmp_path: Path, allowed: bool) -> None:
+    podium, place = Podium(tmp_path), ("--data-dir", str(tmp_path / "data"))
+    (tmp_path / "podium.yaml").write_text("runtime: process\nlisten: 127.0.0.1:0\n" + "faults: true\n" * allowed)
+    podium.says("up", "--detach", *place, "--config", str(tmp_path / "podium.yaml"))
+    try:
+        if allowed:
+            podium.says("fault", "kill", "control-plane/scheduler")
+        why = podium.refuses("fault", "power-off", "node-1")
+        assert ("needs simulated nodes" if allowed else "needs the setting `faults: true`") in why
+    finally:
+        podium.run("down", *place)
 
 
 def test_a_deleted_object_comes_back_as_it_was(podium: Podium) -> None:

@@ -5,6 +5,9 @@ from __future__ import annotations
 import json
 import re
 import shutil
+import subprocess
+import sys
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -12,6 +15,7 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Error, Page, expect, sync_playwright
 
+from orchestrator import Cluster
 from tests.e2e.binaries import unavailable
 from tests.e2e.daemon import CommandFailed, Daemon
 
@@ -171,6 +175,61 @@ def test_an_edit_survives_a_conflict(page: Page, daemon: Daemon) -> None:
     }
 
 
+def test_a_pod_is_traced_to_its_deployment_and_its_node(page: Page) -> None:
+    workload(page, "Pods")
+    page.get_by_role("link", name=re.compile("^web-")).first.click()
+    page.get_by_role("link", name="Why", exact=True).click()
+    steps = page.get_by_role("list", name="How it came to this")
+    expect(steps).to_contain_text(re.compile(r"the scheduler bound pod/web-\S+ to node-\d"))
+    expect(page.get_by_role("heading", name=re.compile(r"^Why node-\d"))).to_be_visible()
+    expect(page.locator(".chain svg > path").first).to_be_attached()
+    steps.get_by_role("link", name="deployment/web").first.click()
+    expect(page.get_by_test_id("ready")).to_be_visible()
+
+
+def test_two_revisions_of_a_namespace_are_compared(page: Page, daemon: Daemon) -> None:
+    def revision(*words: str) -> str:
+        return daemon.kubectl(*words, "-n", "past", "-o", "jsonpath={.metadata.resourceVersion}")
+
+    daemon.kubectl("create", "namespace", "past")
+    first = revision("create", "configmap", "sky", "--from-literal=colour=blue")
+    revision("patch", "configmap", "sky", "-p", json.dumps({"data": {"colour": MARKUP}}))
+    last = revision("create", "configmap", "grass")
+    visit(page, page.url.split("/ui/")[0] + "/ui/timeline?ns=past")
+    page.get_by_label(f"from revision {first}").check()
+    page.get_by_label(f"to revision {last}").check()
+    page.reload()  # the address has the choice
+    expect(page.get_by_role("button", name="configmap/grass created")).to_be_visible()
+    page.get_by_role("button", name="configmap/sky changed").click()
+    expect(page.get_by_role("textbox", name="YAML")).to_contain_text(MARKUP)
+    expect(page.locator(".cm-deletedChunk", has_text="blue")).to_be_visible()
+    page.get_by_role("link", name="configmap/sky").first.click()
+    page.get_by_role("link", name="History", exact=True).click()
+    expect(page.locator(".cm-deletedChunk", has_text="blue")).to_be_visible()
+
+
+def test_a_simulated_node_loses_its_power_and_time_passes(browser: Browser, capsys: pytest.CaptureFixture[str]) -> None:
+    with Cluster.start(nodes=2, serve=True, clock="virtual") as cluster, tempfile.NamedTemporaryFile("w") as file:
+        file.write(cluster.kubeconfig())
+        file.flush()
+        command = [sys.executable, "-m", "orchestrator.cli.main", "ui", "--print", "--kubeconfig", file.name]
+        page = browser.new_context(ignore_https_errors=True).new_page()
+        page.set_default_timeout(WAIT_MS)
+        expect.set_options(timeout=WAIT_MS)
+        visit(page, subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip())
+        page.get_by_role("link", name="Nodes", exact=True).click()
+        page.get_by_role("link", name="node-2").click()
+        page.get_by_role("button", name="Power off").click()
+        page.get_by_role("dialog").get_by_role("button", name="Power off").click()
+        expect(page.get_by_role("button", name="Power on")).to_be_visible()
+        page.get_by_role("link", name="Nodes", exact=True).click()
+        page.get_by_role("button", name="+ 10 minutes").click()
+        expect(page.get_by_role("row", name="node-2")).to_contain_text("unreachable")
+        page.context.close()
+        assert cluster.cluster.off == {"node-2"}
+    assert "stop crashed" not in capsys.readouterr().out
+
+
 def test_a_node_is_drained(page: Page, daemon: Daemon) -> None:
     page.get_by_role("link", name="Nodes", exact=True).click()
     page.get_by_role("link", name="node-2").click()
@@ -203,7 +262,8 @@ def test_a_reader_is_offered_no_changes(browser: Browser, daemon: Daemon) -> Non
 @pytest.mark.parametrize("width", [1280, 390])
 def test_the_screens_are_accessible_and_fit(browser: Browser, daemon: Daemon, width: int) -> None:
     page = enter(browser, daemon, width=width)
-    for screen in ("", "workloads", "nodes", "browse", "actors", "object/apps/v1/deployments/default/web"):
+    web = "object/apps/v1/deployments/default/web"
+    for screen in ("", "workloads", "nodes", "timeline", "browse", "actors", web, f"{web}?tab=Why"):
         visit(page, page.url.split("/ui/")[0] + f"/ui/{screen}")
         page.get_by_role("heading", level=1).wait_for()
         page.wait_for_timeout(500)

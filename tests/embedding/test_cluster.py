@@ -33,6 +33,11 @@ async def cluster() -> AsyncIterator[Cluster]:
         yield held
 
 
+async def test_a_manifest_without_metadata_is_refused(cluster: Cluster) -> None:
+    with pytest.raises(ManifestError, match="expected metadata with a name in the ConfigMap"):
+        await cluster.apply("{apiVersion: v1, kind: ConfigMap}")
+
+
 async def test_an_applied_object_can_be_read_listed_and_deleted(cluster: Cluster) -> None:
     (applied,) = await cluster.apply(WEB)
     assert applied.metadata.name == "web"

@@ -22,6 +22,16 @@ def test_a_link_works_once_and_for_a_minute() -> None:
     assert sessions.open("guessed", NOW) is None
 
 
+def test_only_the_tab_that_used_a_link_may_ask_again() -> None:
+    sessions = Sessions(b"k" * 32)
+    code = sessions.link(ANN, NOW)
+    assert sessions.open(code, NOW, "first") is not None
+    assert sessions.open(code, NOW, "other") is None
+    assert sessions.open(code, NOW) is None
+    assert sessions.open(code, NOW + 1, "first") is not None
+    assert sessions.open(code, NOW + LINK_SECONDS, "first") is None
+
+
 def test_a_session_ends() -> None:
     sessions = Sessions(b"k" * 32)
     person = sessions.open(sessions.link(ANN, NOW), NOW)

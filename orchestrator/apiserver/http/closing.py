@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable
+from contextlib import suppress
 
 from aiohttp import web
 
@@ -17,5 +18,6 @@ def transports_of(server: web.Server | None) -> list[asyncio.Transport]:
 def abort_silent(transports: Iterable[asyncio.Transport]) -> None:
     """Abort what has nothing more to send: asyncio waits 30 s for a silent client to close its TLS connection."""
     for transport in transports:
-        if not transport.get_write_buffer_size():
-            transport.abort()
+        with suppress(AttributeError):  # asyncio's TLS transport has no connection left once it was closed twice
+            if not transport.get_write_buffer_size():
+                transport.abort()

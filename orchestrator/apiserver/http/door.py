@@ -70,10 +70,11 @@ from orchestrator.apiserver.streaming.program import connect_options
 from orchestrator.apiserver.streaming.remote import stream_remote
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
 from orchestrator.forwarding.headers import upgrade_of
-from orchestrator.ui.routes import is_own, is_page, serve_own, serve_page
+from orchestrator.ui.routes import CHAIN, WHY, is_own, is_page, serve_own, serve_page, serve_why
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.aggregation.openapi import Descriptions
+    from orchestrator.ui.reasons import Replay
 
 REPORT_PATH = "/podium/v1/status"
 """Serves the output of ``podium status``, to callers with access to this path. Not part of the Kubernetes API."""
@@ -91,7 +92,7 @@ class HttpDoor(Actor):
     """``tls`` None: serves plain HTTP. ``port`` 0: listens on a free port, which the attribute ``port`` returns.
 
     ``listener`` is a socket to accept connections from, in place of ``host`` and ``port``; it stays open when the actor
-    stops. ``report`` returns the document for ``podium status``.
+    stops. ``report`` returns the document for ``podium status``, ``replay`` explains why a pod has its node.
     """
 
     def __init__(
@@ -104,7 +105,9 @@ class HttpDoor(Actor):
         tls: ssl.SSLContext | None = None,
         listener: socket.socket | None = None,
         report: Callable[[], Awaitable[Object]] | None = None,
+        replay: Replay | None = None,
     ) -> None:
+        self._replay = replay
         self._listener = listener
         self._report = report
         self._api = api
@@ -199,6 +202,8 @@ class HttpDoor(Actor):
         text = unquote(request.path)
         path = resource_path(text)
         if path is None:
+            if request.path in (WHY, CHAIN):
+                return await serve_why(self._api, request, who, await self._definitions.current(), self._replay)
             if request.path.startswith(AT):
                 return await serve_past(self, self._api, request, who)
             return await self._plain(request, who)

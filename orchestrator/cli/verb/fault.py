@@ -6,9 +6,12 @@ import argparse
 from typing import Any
 
 from orchestrator.cli.remote import session as sessions
+from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.session import Session
+from orchestrator.cli.terminal import CommandError
 
 PATH = "/podium/v1/faults"
+REFUSED = "this cluster takes no faults; a daemon with real containers needs the setting `faults: true`"
 OPTIONS = ("who", "verb", "path", "times", "retry_after", "applied", "silent", "message")
 
 
@@ -20,6 +23,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "clock-skew NODE SECONDS · heal",
     )
     parser.add_argument("arguments", nargs="*", help="as in the list above")
+    parser.add_argument("-l", "--selector", metavar="LABELS", help="in place of NODE: each node with these labels")
     parser.add_argument("--who", metavar="PATTERN", help="only clients with this user name or User-Agent, as kopf*")
     parser.add_argument("--verb", metavar="VERBS", help="only these requests, as create,patch")
     parser.add_argument("--path", metavar="PATTERN", help="only requests for these resources or URL paths, as pods")
@@ -32,8 +36,24 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
+    body = request(options)
     with Session.begin(options) as session:
-        done = session.connection.call("POST", PATH, body=request(options))[1]
+        if not options.selector:
+            return _inject(session, body)
+        nodes = session.list(session.discovery.find("nodes"), "", labels=options.selector)
+        if not nodes:
+            raise CommandError(f"podium fault: no node has the labels {options.selector}")
+        names = [node["metadata"]["name"] for node in nodes]
+        return max(_inject(session, body | {"arguments": [name, *options.arguments]}) for name in names)
+
+
+def _inject(session: Session, body: dict[str, Any]) -> int:
+    try:
+        done = session.connection.call("POST", PATH, body=body)[1]
+    except ApiError as error:
+        if error.http_code != 404:
+            raise
+        raise CommandError(f"podium fault: {REFUSED}") from error
     print(done["fault"] if done["done"] else f"{done['fault']}: there was none")
     return 0 if done["done"] else 1
 

@@ -1,4 +1,4 @@
-"""``podium why``: the root cause of an object's state in one sentence, and what to do next."""
+"""``podium why``: the root cause of an object's state in one sentence, what to do next, and how it came about."""
 
 from __future__ import annotations
 
@@ -13,18 +13,21 @@ from orchestrator.cli.remote.resource import Resource
 from orchestrator.cli.remote.session import Session
 from orchestrator.client.kinds import PODS, Kind
 from orchestrator.why.answer import explain
-from orchestrator.why.search import Read, ReadLog, ReadPast, Reason, Wanted
+from orchestrator.why.report import lines
+from orchestrator.why.search import Lacks, Read, ReadLog, ReadPast, Reason, Wanted
 from orchestrator.why.search import run as search
 
 HISTORY = "/podium/v1/history"
-LAST_VERSIONS = 5
+CHAIN = "/podium/v1/chain"
+NO_CHAIN: dict[str, Any] = {"steps": [], "placement": None}
 LOG_LINES, LOG_BYTES = 30, 16_384
 """The end of a log in which the cause of a crash is looked for."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", nargs="+", help="pod/web-1 · deployment web")
-    parser.add_argument("--json", action="store_true", help="print sentence, next and path as JSON")
+    parser.add_argument("--json", action="store_true", help="print the same as JSON")
+    parser.add_argument("--short", action="store_true", help="print only the root cause and the next step")
     sessions.arguments(parser)
 
 
@@ -32,29 +35,31 @@ def run(options: argparse.Namespace) -> int:
     with Session.begin(options) as session:
         resource, name = words.one(session, options.what)
         kind = Kind(resource.group, resource.version, resource.resource, resource.kind, resource.namespaced)
-        found = search(explain(_known(kind), name, session.place(resource)), lambda wanted: _read(session, wanted))
+        place = session.place(resource)
+        found = search(explain(kind, name, place), lambda wanted: _read(session, wanted))
+        if not options.json:
+            print(f"{resource.title(name)} is as it should be" if found is None else found.line, flush=True)
+        told = NO_CHAIN if options.short else _chain(session, resource.path(place, name))
         if options.json:
             shown = found or Reason("")
-            print(json.dumps({"sentence": shown.sentence, "next": shown.next, "path": list(shown.path)}))
-        elif found is None:
-            print(f"{resource.title(name)} is as it should be")
-        else:
-            print("\n".join(lines(found)))
+            print(json.dumps({"sentence": shown.sentence, "next": shown.next, "path": list(shown.path), **told}))
+            return 0
+        if found is not None and len(found.path) > 1 and not options.short:
+            print(f"found by way of {' -> '.join(found.path)}")
+        for line in lines(told, session.now):
+            print(line)
     return 0
 
 
-def lines(reason: Reason) -> list[str]:
-    made = [reason.line]
-    if len(reason.path) > 1:
-        made.append(f"found by way of {' -> '.join(reason.path)}")
-    return made
-
-
-def _known(kind: Kind) -> Kind:
-    """The same kind in the version that the diagnosis reads."""
-    from orchestrator.why.answer import KINDS
-
-    return next((one for one in KINDS if (one.group, one.resource) == (kind.group, kind.resource)), kind)
+def _chain(session: Session, path: str) -> dict[str, Any]:
+    """Other servers than Podium record no causes."""
+    try:
+        found: dict[str, Any] = session.connection.get(CHAIN, {"path": path})
+    except ApiError as error:
+        if error.http_code not in (403, 404):
+            raise
+        return NO_CHAIN
+    return found
 
 
 def _read(session: Session, wanted: Wanted) -> Any:
@@ -66,15 +71,18 @@ def _read(session: Session, wanted: Wanted) -> Any:
                 if wanted.name:
                     return session.get(resource, wanted.name, wanted.namespace)
                 return session.list(resource, wanted.namespace, labels=wanted.labels, fields=wanted.fields)
+            case Lacks():
+                session.get(_resource(wanted.kind), wanted.name, wanted.namespace)
+                return False
             case ReadPast():
                 path = _resource(wanted.kind).path(wanted.namespace, wanted.name)
-                return session.connection.get(HISTORY, {"path": path, "limit": LAST_VERSIONS})["versions"]
+                return session.connection.get(HISTORY, {"path": path, "limit": wanted.limit})["versions"]
             case ReadLog():
                 return _log(session, wanted)
     except ApiError as error:
         if error.http_code not in (400, 403, 404, 500):
             raise
-        return _nothing(wanted)
+        return error.http_code == 404 if isinstance(wanted, Lacks) else _nothing(wanted)
 
 
 def _nothing(wanted: Wanted) -> Any:

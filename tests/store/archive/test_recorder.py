@@ -17,12 +17,12 @@ from orchestrator.raft.config import decode_config
 from orchestrator.raft.entry import Entry, HardState
 from orchestrator.store.archive import files
 from orchestrator.store.archive.keeping import Keeping
-from orchestrator.store.archive.protocol import NOT_KEPT, FindMoment, Versions
+from orchestrator.store.archive.protocol import NOT_KEPT, FindMoment
 from orchestrator.store.archive.recorder import Recorder
 from orchestrator.store.commands import Command, decode_command
 from orchestrator.store.machine import Machine
 from orchestrator.store.memory_log import MemoryLog
-from orchestrator.store.protocol import Batch, Change, Compact, Get, Range, Txn, Value
+from orchestrator.store.protocol import Batch, Change, Compact, Get, Range, Txn, Value, Versions
 from orchestrator.store.store import Store
 
 pytestmark = pytest.mark.real_loop

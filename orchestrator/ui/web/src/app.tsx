@@ -13,13 +13,15 @@ import { Login } from "./screens/login";
 import { Nodes } from "./screens/nodes";
 import { Now } from "./screens/now";
 import { ObjectScreen } from "./screens/object";
+import { Timeline } from "./screens/timeline";
 import { Workloads } from "./screens/workloads";
 
-const SCREENS = { "": Now, workloads: Workloads, nodes: Nodes, browse: Browse, actors: Actors, object: ObjectScreen };
+const SCREENS = { "": Now, workloads: Workloads, nodes: Nodes, timeline: Timeline, browse: Browse, actors: Actors, object: ObjectScreen };
 const MENU: [string, string][] = [
   ["Now", ""],
   ["Workloads", "workloads"],
   ["Nodes", "nodes"],
+  ["Timeline", "timeline"],
   ["All kinds", "browse"],
   ["Actors", "actors"],
 ];

@@ -88,3 +88,12 @@ export function chosen(parts: string[], kinds: Kind[]): Chosen | undefined {
   const kind = findKind(kinds, real ? `${real}/${version}` : (version ?? ""), listed.kind) ?? listed;
   return { kind: { ...listed, version: version ?? kind.version }, namespace: namespace === NONE ? "" : namespace, name };
 }
+
+/** The address of the object at a path of the API, such as `/apis/apps/v1/namespaces/shop/deployments/web`. */
+export function addressOfPath(path: string): string {
+  const parts = path.split("/").filter(Boolean);
+  const [group = NONE, version = ""] = parts[0] === "api" ? [NONE, parts[1]] : parts.slice(1);
+  const below = parts.slice(parts[0] === "api" ? 2 : 3);
+  const [resource = "", name = ""] = below.slice(-2);
+  return screen("object", group, version, resource, below.length > 2 ? (below[1] ?? NONE) : NONE, name);
+}

@@ -8,6 +8,8 @@ export interface Session {
 }
 
 const KEY = "podium.session";
+/** A secret of this tab, with which it may repeat a login whose answer was lost. */
+const TAB = "podium.tab";
 const listeners = new Set<() => void>();
 
 let session: Session | null = stored();
@@ -129,7 +131,9 @@ export async function requestText(path: string, call: Call = {}): Promise<string
 
 /** Exchange the code of a link that `podium ui` has made. */
 export async function login(code: string): Promise<void> {
-  setSession(await request<Session>("/ui/session", { method: "POST", body: { code } }));
+  const tab = sessionStorage.getItem(TAB) ?? crypto.randomUUID();
+  sessionStorage.setItem(TAB, tab);
+  setSession(await request<Session>("/ui/session", { method: "POST", body: { code, tab }, repeatable: true }));
 }
 
 /** Log in with a bearer token, such as that of a ServiceAccount. */

@@ -1,6 +1,6 @@
 /** Small parts that every screen uses. */
 
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useReducer, useRef, useState } from "preact/hooks";
 import type { Health } from "../model/health";
 import { age } from "../model/text";
@@ -155,8 +155,8 @@ export function Tabs({ tabs, current, to }: { tabs: string[]; current: string; t
   );
 }
 
-export function Bar({ share, label }: { share: number; label: string }) {
-  const level = share > 0.9 ? "bad" : share > 0.7 ? "busy" : "good";
+/** Without a `level`, a full bar is a warning. */
+export function Bar({ share, label, level = share > 0.9 ? "bad" : share > 0.7 ? "busy" : "good" }: { share: number; label: string; level?: string }) {
   return (
     <span class="bar" role="img" aria-label={label} title={label}>
       <span class={level} style={{ width: `${Math.min(100, Math.round(share * 100))}%` }} />
@@ -166,4 +166,13 @@ export function Bar({ share, label }: { share: number; label: string }) {
 
 export function Loading() {
   return <p class="quiet">Loading…</p>;
+}
+
+/** A part that is loaded when it is first shown. */
+export function useLoaded<P>(load: () => Promise<{ default: ComponentType<P> }>): ComponentType<P> | null {
+  const [found, setFound] = useState<ComponentType<P> | null>(null);
+  useEffect(() => {
+    void load().then((module) => setFound(() => module.default));
+  }, []);
+  return found;
 }

@@ -1,13 +1,12 @@
 /** The recorded versions of an object, any two of them compared. Loaded only when it is opened. */
 
-import { unifiedMergeView } from "@codemirror/merge";
-import { EditorState } from "@codemirror/state";
 import { useEffect, useState } from "preact/hooks";
 import { request } from "../api/http";
 import type { Obj } from "../api/types";
 import { go, usePlace, withQuery } from "../router";
 import { Age, Loading, Problem, messageOf } from "./common";
-import { Text, textOf } from "./editor";
+import { Difference } from "./comparison";
+import { textOf } from "./editor";
 
 interface Version {
   revision: number;
@@ -93,11 +92,7 @@ export default function History({ path, version }: { path: string; version: stri
         </span>
         {more}
       </div>
-      <Text
-        value={textOf(to.object)}
-        extensions={[EditorState.readOnly.of(true), unifiedMergeView({ original: textOf(from.object), mergeControls: false, collapseUnchanged: {} })]}
-        version={`${from.revision}-${to.revision}`}
-      />
+      <Difference before={textOf(from.object)} after={textOf(to.object)} />
     </section>
   );
 }

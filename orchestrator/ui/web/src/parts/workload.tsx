@@ -55,7 +55,7 @@ export function Replicas({ kind, item }: { kind: Kind; item: Obj }) {
   );
 }
 
-/** How many replicas were ready since this screen was opened. */
+/** A value since this screen was opened, such as the number of ready replicas. */
 function Curve({ value, limit }: { value: number; limit: number }) {
   const samples = useRef<number[]>([]);
   const latest = useRef(value);
@@ -160,6 +160,8 @@ export function Autoscaler({ kind, item }: { kind: Kind; item: Obj }) {
   const found = feed?.items.find((one) => one.spec.scaleTargetRef.kind === kind.kind && one.spec.scaleTargetRef.name === item.metadata.name);
   if (!found) return null;
   const current = (found.status?.currentMetrics ?? []) as Metric[];
+  const targets = ((found.spec.metrics ?? []) as Metric[]).map((one) => one.resource?.target?.averageUtilization ?? 0);
+  const load = Math.max(...current.map((one) => one.resource?.current?.averageUtilization ?? 0), 0);
   return (
     <section class="card" aria-labelledby="autoscaler">
       <h2 id="autoscaler">Autoscaler</h2>
@@ -167,6 +169,7 @@ export function Autoscaler({ kind, item }: { kind: Kind; item: Obj }) {
         <Link to={objectAddress(AUTOSCALERS, found.metadata.namespace, found.metadata.name)}>{found.metadata.name}</Link> keeps {found.spec.minReplicas ?? 1} to{" "}
         {found.spec.maxReplicas} replicas and wants {found.status?.desiredReplicas ?? "?"} now.
       </p>
+      <Curve value={load} limit={Math.max(...targets, 0)} />
       <ul>
         {((found.spec.metrics ?? []) as Metric[]).map((metric) => (
           <li key={metric.resource?.name ?? metric.type}>

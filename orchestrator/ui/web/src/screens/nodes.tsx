@@ -8,6 +8,7 @@ import type { ListOf, Obj } from "../api/types";
 import { nodeHealth } from "../model/health";
 import { bytes, cores, quantity } from "../model/text";
 import { Age, Badge, Bar, Link, Loading, Problem } from "../parts/common";
+import { Simulation } from "../parts/faults";
 import { Grid, type GridColumn } from "../parts/grid";
 import { Search } from "../parts/search";
 import { objectAddress, usePlace } from "../router";
@@ -80,6 +81,7 @@ export function Nodes() {
   return (
     <main>
       <h1>Nodes</h1>
+      <Simulation />
       <Search label="Search nodes" />
       {feed?.state === "refused" && <Problem text={feed.error} />}
       {feed?.waiting ? <Loading /> : <Grid label="Nodes" items={found} columns={columns} keyOf={(node) => node.metadata.uid ?? ""} empty="No node matches." />}

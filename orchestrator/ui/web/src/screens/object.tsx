@@ -1,6 +1,5 @@
 /** One object: its state and what can be done with it. */
 
-import type { ComponentType } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { useCan } from "../api/access";
 import { useFeed, useObject } from "../api/feed";
@@ -9,8 +8,10 @@ import type { Condition, Obj } from "../api/types";
 import { useWhy } from "../api/why";
 import { cordon, drain, remove } from "../model/actions";
 import { healthOf, podHealth } from "../model/health";
-import { Action, Age, Badge, Link, Loading, Problem, Tabs, messageOf } from "../parts/common";
+import { Chain } from "../parts/chain";
+import { Action, Age, Badge, Link, Loading, Problem, Tabs, messageOf, useLoaded } from "../parts/common";
 import { Events } from "../parts/events";
+import { NodeFaults } from "../parts/faults";
 import { Grid, type GridColumn } from "../parts/grid";
 import { Logs } from "../parts/logs";
 import { Autoscaler, Replicas, Revisions, WorkloadActions } from "../parts/workload";
@@ -32,7 +33,7 @@ function Shown({ kind, namespace, name, kinds }: { kind: Kind; namespace: string
   const { query } = usePlace();
   const path = pathOf(kind, namespace, name);
   const { object: item, feed } = useObject(path);
-  const why = useWhy(item ? path : "", item?.metadata.resourceVersion);
+  const why = useWhy(item === undefined ? "" : path, item?.metadata.resourceVersion);
   const removable = useCan("delete", kind, namespace, name);
   const title = `${kind.kind} ${name}`;
   useEffect(() => {
@@ -45,7 +46,9 @@ function Shown({ kind, namespace, name, kinds }: { kind: Kind; namespace: string
       <main>
         <h1>{title}</h1>
         <Problem text={feed?.state === "refused" ? feed.error : `${namespace ? `${namespace}/` : ""}${name} does not exist, or no longer.`} />
+        {feed?.state !== "refused" && why && <p>{`${why.sentence}. ${why.next}`}</p>}
         <Link to={listAddress(kind)}>All {kind.resource}</Link>
+        {feed?.state !== "refused" && <Chain path={path} version="" />}
       </main>
     );
   }
@@ -67,6 +70,7 @@ function Shown({ kind, namespace, name, kinds }: { kind: Kind; namespace: string
         <div class="row">
           {WORKLOADS.includes(kind.kind) && <WorkloadActions kind={kind} item={item} />}
           {kind.kind === "Node" && <NodeActions item={item} />}
+          {kind.kind === "Node" && <NodeFaults name={name} />}
           {removable && (
             <Action kind="danger" run={() => remove(kind, item)} confirm={`Delete ${title}?`}>
               Delete
@@ -81,6 +85,7 @@ function Shown({ kind, namespace, name, kinds }: { kind: Kind; namespace: string
       </section>
       <Tabs tabs={tabs} current={tab} to={(one) => withQuery({ tab: one === "Overview" ? "" : one })} />
       {tab === "Overview" && <Overview kind={kind} item={item} kinds={kinds} />}
+      {tab === "Why" && <Chain path={path} version={item.metadata.resourceVersion ?? ""} />}
       {tab === "Pods" && <PodsTab kind={kind} item={item} />}
       {tab === "Logs" && <LogsTab kind={kind} item={item} />}
       {tab === "Shell" && <ShellTab item={item} />}
@@ -93,7 +98,7 @@ function Shown({ kind, namespace, name, kinds }: { kind: Kind; namespace: string
 }
 
 function tabsOf(kind: Kind): string[] {
-  const tabs = ["Overview"];
+  const tabs = ["Overview", "Why"];
   if (WORKLOADS.includes(kind.kind) || ["Job", "Node", "Service"].includes(kind.kind)) tabs.push("Pods");
   if (WORKLOADS.includes(kind.kind) || ["Job", "Pod", "Service"].includes(kind.kind)) tabs.push("Logs");
   if (kind.kind === "Pod") tabs.push("Shell");
@@ -319,15 +324,6 @@ function NodeActions({ item }: { item: Obj }) {
       )}
     </>
   );
-}
-
-/** A part that is loaded when it is first shown. */
-function useLoaded<P>(load: () => Promise<{ default: ComponentType<P> }>): ComponentType<P> | null {
-  const [found, setFound] = useState<ComponentType<P> | null>(null);
-  useEffect(() => {
-    void load().then((module) => setFound(() => module.default));
-  }, []);
-  return found;
 }
 
 function ShellTab({ item }: { item: Obj }) {

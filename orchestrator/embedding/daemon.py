@@ -1,0 +1,51 @@
+"""The cluster of a daemon that takes orders to inject faults (the setting ``faults``)."""
+
+from __future__ import annotations
+
+from contextlib import nullcontext
+from functools import cached_property
+from typing import Any
+
+from aiohttp import web
+
+from orchestrator.apiserver.http.door import HttpDoor
+from orchestrator.client.protocol import ApiRequest, Identity, Response
+from orchestrator.embedding.errors import TimeIsReal
+from orchestrator.embedding.faulty import FaultyCluster
+from orchestrator.embedding.injection import Faults
+from orchestrator.embedding.served_door import ServedDoor
+from orchestrator.embedding.switches import Switches
+
+
+class DaemonDoor(ServedDoor):
+    """While no fault is in force, requests cost what they cost in any daemon. Watches can be cut at any time."""
+
+    async def serve(self, request: web.BaseRequest, who: Identity) -> web.StreamResponse:
+        if self._links.sound and "watch" not in request.raw_path:
+            return await HttpDoor.serve(self, request, who)
+        return await super().serve(request, who)
+
+    async def ask(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
+        if self._links.sound:
+            return await HttpDoor.ask(self, request, call, seconds)
+        return await super().ask(request, call, seconds)
+
+
+class FaultyDaemon(FaultyCluster):
+    """Its time is real."""
+
+    door_type = DaemonDoor
+    virtual = False
+
+    @cached_property
+    def faults(self) -> Faults:
+        return Faults(self, nullcontext)
+
+    async def advance(self, seconds: float = 0.0) -> None:
+        raise TimeIsReal("advance()")
+
+    def make_door(self, *args: Any, **options: Any) -> ServedDoor:
+        self.usable.set()
+        door = super().make_door(*args, **options)
+        door.switches = Switches(self)
+        return door

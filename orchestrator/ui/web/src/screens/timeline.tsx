@@ -1,0 +1,148 @@
+/** The changes in a namespace or the whole cluster, and what differs between any two of their revisions. */
+
+import { useEffect, useState } from "preact/hooks";
+import { request } from "../api/http";
+import { Age, Link, Loading, Problem, messageOf, useLoaded } from "../parts/common";
+import { Search } from "../parts/search";
+import { addressOfPath, go, usePlace, withQuery } from "../router";
+
+const PAGE = 100;
+/** Changes between two revisions that are compared at most. */
+const COMPARED = 1000;
+
+interface Change {
+  revision: number;
+  time: string;
+  by: string;
+  verb: string;
+  kind: string;
+  namespace: string;
+  name: string;
+  path: string;
+}
+
+/** `next`: the revision before which there may be older ones; 0: there are none. */
+interface Page {
+  changes: Change[];
+  next: number;
+}
+
+function read(query: Record<string, string | number | boolean>): Promise<Page> {
+  return request<Page>(`/podium/v1/timeline?${new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)]))}`);
+}
+
+function titleOf(change: Change): string {
+  return `${change.kind.toLowerCase()}/${change.name}`;
+}
+
+export function Timeline() {
+  const { query } = usePlace();
+  const [page, setPage] = useState<Page | null>(null);
+  const [error, setError] = useState("");
+  const namespace = query.get("ns") ?? "";
+  const components = query.get("components") === "true";
+  const [from, to] = [Number(query.get("from")), Number(query.get("to"))];
+  const load = (before: number, newer: Change[]) =>
+    read({ namespace, components, before, limit: PAGE }).then(
+      (found) => (setPage({ changes: [...newer, ...found.changes], next: found.next }), setError("")),
+      (problem: unknown) => setError(messageOf(problem)),
+    );
+  useEffect(() => void load(0, []), [namespace, components]);
+  const words = (query.get("q") ?? "").toLowerCase().split(/\s+/).filter(Boolean);
+  const shown = page?.changes.filter((one) => words.every((word) => `${titleOf(one)} ${one.namespace} ${one.by} ${one.verb}`.toLowerCase().includes(word)));
+  const choice = (name: "from" | "to", chosen: number, { revision }: Change) => (
+    <input type="radio" name={name} aria-label={`${name} revision ${revision}`} checked={chosen === revision} onChange={() => go(withQuery({ [name]: String(revision) }), true)} />
+  );
+  return (
+    <main>
+      <h1>Timeline</h1>
+      <Search label="Search changes" />
+      <div class="row">
+        <label>
+          <input type="checkbox" checked={components} onChange={(event) => go(withQuery({ components: event.currentTarget.checked ? "true" : "" }), true)} /> controllers and nodes too
+        </label>
+        <button type="button" onClick={() => void load(0, [])}>
+          Refresh
+        </button>
+        <span class="quiet">Choose two revisions to compare them.</span>
+      </div>
+      <Problem text={error} />
+      {!shown ? (
+        !error && <Loading />
+      ) : (
+        <div class="grid timeline" tabIndex={0} role="region" aria-label="Changes">
+          <table>
+            <thead>
+              <tr>
+                {["From", "To", "Change", "By", "Revision", "Age"].map((title) => (
+                  <th key={title} scope="col" class={["By", "Revision"].includes(title) ? "wide" : ""}>
+                    {title}
+                  </th>
+                ))}
+              </tr>
+            </thead>
+            <tbody>
+              {shown.map((one) => (
+                <tr key={`${one.revision} ${one.path}`}>
+                  <td>{choice("from", from, one)}</td>
+                  <td>{choice("to", to, one)}</td>
+                  <td>
+                    <Link to={addressOfPath(one.path)}>{titleOf(one)}</Link> {one.verb}
+                    {!namespace && one.namespace && <span class="quiet"> in {one.namespace}</span>}
+                  </td>
+                  <td class="wide">{one.by.replace(/^control-plane\/(controllers\/)?/, "")}</td>
+                  <td class="wide">{one.revision}</td>
+                  <td>
+                    <Age since={one.time} />
+                  </td>
+                </tr>
+              ))}
+            </tbody>
+          </table>
+          {!shown.length && <p class="quiet">No such change is recorded{page!.next ? " among the latest" : ""}.</p>}
+        </div>
+      )}
+      {page && page.next > 0 && (
+        <button type="button" onClick={() => void load(page.next, page.changes)}>
+          Older changes
+        </button>
+      )}
+      {from > 0 && to > 0 && <Between key={`${namespace} ${from} ${to}`} namespace={namespace} from={Math.min(from, to)} to={Math.max(from, to)} />}
+    </main>
+  );
+}
+
+/** Each object that was written after `from` and up to `to`, by whomever. Its values are shown on request. */
+function Between({ namespace, from, to }: { namespace: string; from: number; to: number }) {
+  const Comparison = useLoaded(() => import("../parts/comparison"));
+  const [page, setPage] = useState<Page | null>(null);
+  const [error, setError] = useState("");
+  const [open, setOpen] = useState("");
+  useEffect(() => {
+    read({ namespace, after: from, before: to + 1, limit: COMPARED }).then(setPage, (problem: unknown) => setError(messageOf(problem)));
+  }, []);
+  if (error) return <Problem text={error} />;
+  if (!page || !Comparison) return <Loading />;
+  const objects = new Map<string, Change[]>();
+  for (const one of page.changes) objects.set(one.path, [...(objects.get(one.path) ?? []), one]);
+  return (
+    <section aria-labelledby="between">
+      <h2 id="between">
+        From revision {from} to {to}
+      </h2>
+      {page.next > 0 && <p class="quiet">Only the objects written since revision {page.next} are listed: choose closer revisions.</p>}
+      {!objects.size && <p class="quiet">Nothing differs.</p>}
+      {[...objects].map(([path, changes]) => {
+        const ends = [changes.at(-1)!.verb === "created" && "created", changes[0]!.verb === "deleted" && "deleted"];
+        return (
+          <div key={path}>
+            <button type="button" class="fold" aria-expanded={open === path} onClick={() => setOpen(open === path ? "" : path)}>
+              {open === path ? "▾" : "▸"} {titleOf(changes[0]!)} {ends.filter(Boolean).join(" and ") || "changed"}
+            </button>
+            {open === path && <Comparison path={path} from={from} to={to} />}
+          </div>
+        );
+      })}
+    </section>
+  );
+}
