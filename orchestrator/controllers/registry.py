@@ -121,6 +121,7 @@ CONTROLLERS: list[Registered] = [
         "persistent-volume-binder",
         ("base_path", "remove_directory"),
     ),
+    Registered("ephemeral-volume", "volumes.ephemeral:EphemeralVolumes", "ephemeral-volume-controller"),
     Registered("volume-attachment", "volumes.attachment:VolumeAttachments", "attachdetach-controller"),
     Registered("resource-claim", "devices.claims:ResourceClaims", "resource-claim-controller"),
     Registered(

@@ -1,5 +1,5 @@
 """Controllers of PersistentVolumes: ``binder``, ``provisioner`` (directories on the node), ``attachment`` (volumes of
-CSI drivers) and ``protection``.
+CSI drivers), ``ephemeral`` (the claims of generic ephemeral volumes) and ``protection``.
 
 ``matching`` (pure) says which volume suits which claim.
 """

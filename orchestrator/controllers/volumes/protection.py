@@ -34,9 +34,10 @@ ATTRIBUTES = "volumeAttributesClass"
 
 
 def uses(view: View) -> bool:
-    """Whether a pod still uses its volumes: it is not finished, and bound to a node or not being deleted."""
+    """Whether a pod uses its volumes: it has a node and is not finished. A pod without a node does not get one while
+    its claim is being deleted, so the two would wait for each other."""
     held = pod(view)
-    return not held.finished and bool(held.node or not view.deleting)
+    return not held.finished and bool(held.node)
 
 
 def unprotect(kind: Kind, view: View, finalizer: str) -> Request | None:
