@@ -313,7 +313,9 @@ class Engine:
         self.snapshot.place(Placed(pod.uid, namespace, name, node, pod.shape))
         self._assumed[pod.uid] = pod
         self._known[pod.key] = (pod.uid, pod.shape, True)
-        assignment = Assignment(pod.key, pod.uid, node)
+        facts = self.snapshot.facts[self.snapshot.columns[node]]
+        assert facts is not None
+        assignment = Assignment(pod.key, pod.uid, node, facts.topology)
         waits = False
         if self._claims is not None and (claims := self._claims_for(pod.shape)) is not None:
             seconds = self._profiles[pod.shape.scheduler].device_seconds or 0.0

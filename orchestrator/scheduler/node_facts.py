@@ -18,6 +18,7 @@ from orchestrator.scheduler.terms import Labels
 
 MAX_ALLOCATABLES = 256
 """Distinct sets of allocatable resources kept."""
+TOPOLOGY_LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 _NO_IMAGES: dict[str, int] = {}
 
 
@@ -32,6 +33,8 @@ class NodeFacts:
     allocatable: Amounts
     images: Mapping[str, int]
     """Size in bytes by image name. An image can have several names."""
+    topology: tuple[tuple[str, str], ...] = ()
+    """Its labels that are copied to its pods."""
 
 
 def node_facts(node: Object) -> NodeFacts:
@@ -41,13 +44,15 @@ def node_facts(node: Object) -> NodeFacts:
         for image in status.get("images") or ()
         for name in image.get("names") or ()
     }
+    labels = metadata.get("labels") or {}
     return NodeFacts(
         name=metadata["name"],
-        labels=metadata.get("labels") or {},
+        labels=labels,
         taints=taints(spec),
         unschedulable=bool(spec.get("unschedulable")),
         allocatable=_allocatable(*(status.get("allocatable") or status.get("capacity") or {}).items()),
         images=images or _NO_IMAGES,
+        topology=tuple((key, labels[key]) for key in TOPOLOGY_LABELS if key in labels),
     )
 
 

@@ -19,6 +19,8 @@ class Assignment:
     key: str
     uid: str
     node: str
+    topology: tuple[tuple[str, str], ...] = ()
+    """The node's zone and region labels, which the pod gets with its binding (KEP-4742)."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,6 +24,8 @@ def bind(assignment: Assignment) -> Request:
         "metadata": {"name": name, "namespace": namespace, "uid": assignment.uid},
         "target": {"apiVersion": "v1", "kind": "Node", "name": assignment.node},
     }
+    if assignment.topology:
+        body["metadata"]["labels"] = dict(assignment.topology)
     return requests.create_sub(PODS, name, namespace, "binding", body)
 
 

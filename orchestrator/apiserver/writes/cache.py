@@ -40,6 +40,7 @@ MAX_TEMPLATES = 512
 _decode = msgspec.msgpack.Decoder().decode
 _encode = msgspec.msgpack.Encoder().encode
 _MANAGED = _encode("managedFields")
+_LABELS = _encode("labels")
 _RENEWAL = _encode({"spec": {"renewTime": ""}})[:-1]
 """How the MessagePack of a patch begins that has no other field."""
 _TIMES = re.compile(rb"\xa4time\xb4(.{20})", re.DOTALL).findall
@@ -53,6 +54,7 @@ class Marks(msgspec.Struct):
     uid: str = ""
     deletionTimestamp: str | None = None
     managedFields: msgspec.Raw = msgspec.Raw(b"")
+    labels: msgspec.Raw = msgspec.Raw(b"")
 
 
 class _Reference(msgspec.Struct):
@@ -86,7 +88,9 @@ class Alike(msgspec.Struct, frozen=True, eq=False):
     """A path of ``texts``, and the key by which managed fields name a list's element with that text."""
     creates: bool = False
     """Whether the object is new. The server names it unless ``texts`` has its name. Of an existing object only status,
-    spec and managed fields can change."""
+    spec and managed fields can change, and the labels if it ``adds_labels``."""
+    adds_labels: bool = False
+    """Whether the labels of the request are added to those of the current object."""
     looks_at_spec: bool = False
     """Whether the result depends on the current spec."""
     allows: Callable[[Write, Marks, list[str]], bool] = lambda write, marks, texts: True
@@ -137,6 +141,7 @@ ALIKE: dict[tuple[str, str, str, Verb], Alike] = {
     ("v1", "pods", "binding", Verb.CREATE): Alike(
         ("metadata.name", "metadata.uid", "target.name"),
         moved=(("target.name", "spec.nodeName"),),
+        adds_labels=True,
         looks_at_spec=True,
         allows=_binding,
         read=bodies.binding,
@@ -182,6 +187,8 @@ class Template(msgspec.Struct, frozen=True, eq=False):
     new: Object | None
     """The object that the first write made. Quotas charge the others the same."""
     warnings: tuple[str, ...]
+    labels: bytes = b""
+    """The encoded labels that replace ``Seen.labels``."""
 
 
 class Seen(msgspec.Struct, frozen=True, eq=False):
@@ -191,6 +198,8 @@ class Seen(msgspec.Struct, frozen=True, eq=False):
     texts: list[str]
     managed: bytes = b""
     """The current managed fields."""
+    labels: bytes = b""
+    """The current labels, if the request adds some."""
 
 
 class EqualWrites:
@@ -285,9 +294,12 @@ class EqualWrites:
         if not alike.allows(write, marks, texts):
             return None
         deleting = marks.deletionTimestamp is not None
-        before = status, part, deleting
+        labels = b""
+        if alike.adds_labels and _LABELS in body and not (labels := bytes(marks.labels)):
+            return None
+        before = status, part, deleting, labels
         key = id(alike), request.patch_type, call.manager, validation, second, generation, body, before
-        return Seen(key, texts, managed)
+        return Seen(key, texts, managed, labels)
 
     def _create(self, write: Write, template: Template, seen: Seen) -> None:
         texts, fields = seen.texts, template.fields
@@ -340,6 +352,9 @@ def _changed(current: Value, template: Template, seen: Seen) -> Encoded:
     if template.metadata is not None:
         before, after = cut(metadata, _MANAGED, seen.managed)
         metadata = b"".join((before, _MANAGED, template.metadata.fill(texts), after))
+    if template.labels:
+        before, after = cut(metadata, _LABELS, seen.labels)
+        metadata = b"".join((before, _LABELS, template.labels, after))
     if template.status is not None:
         status = template.status.fill(texts)
     if template.rest is not None:
@@ -366,6 +381,7 @@ def _template(write: Write, alike: Alike, seen: Seen) -> Template | None:
         "",
         None,
         tuple(write.call.warnings),
+        bytes(_marks(result.metadata).labels) if seen.labels else b"",
     )
     return template if _changed(current, template, seen) == result else None
 

@@ -1,0 +1,39 @@
+"""Pods get the zone of their node as a label."""
+
+from __future__ import annotations
+
+import pytest
+
+from orchestrator import Cluster
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.kinds import NODES
+from tests.cluster.test_calls import deployment
+
+ZONE = "topology.kubernetes.io/zone"
+
+
+def labelled(number: int) -> Object:
+    """Pods that differ only in their labels must not get the same result from the server's cache of equal writes."""
+    metadata = {"name": f"p{number}", "labels": {"own": f"p{number}"}}
+    return {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": metadata,
+        "spec": {"containers": [{"name": "c", "image": "i"}]},
+    }
+
+
+@pytest.mark.slow
+async def test_each_pod_of_a_burst_gets_the_zone_of_its_own_node() -> None:
+    zones = {"node-1": "a", "node-2": "b"}
+    async with Cluster(nodes=3, clock="virtual") as cluster:
+        for node, zone in zones.items():
+            await cluster.client.patch(NODES, node, document={"metadata": {"labels": {ZONE: zone, "other": "x"}}})
+        await cluster.apply([deployment(30), *map(labelled, range(12))])
+        await cluster.wait("deployment/web", lambda found: found["status"].get("readyReplicas") == 30)
+        pods = await cluster.list("pods")
+        assert {pod["spec"]["nodeName"] for pod in pods} == {*zones, "node-3"}
+        for pod in pods:
+            name, labels = pod["metadata"]["name"], dict(pod["metadata"]["labels"])
+            assert labels.pop(ZONE, None) == zones.get(pod["spec"]["nodeName"])
+            assert labels.keys() == {"app", "pod-template-hash"} if name.startswith("web") else labels == {"own": name}
