@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.call import Call
+from orchestrator.apiserver.reads.components import PLURAL as COMPONENTS
 from orchestrator.apiserver.reads.measured import METRICS_GROUP
 from orchestrator.apiserver.special.reviews import KINDS as REVIEWS
 from orchestrator.client.protocol import Response, Verb
@@ -23,11 +24,13 @@ class Handlers:
         below: Mapping[tuple[str, Verb], Handler],
         review: Handler,
         measured: Handler,
+        components: Handler,
     ) -> None:
         self._by_verb = by_verb
         self._below = below
         self._review = review
         self._measured = measured
+        self._components = components
 
     def of(self, call: Call) -> Handler:
         """Raises MethodNotAllowed."""
@@ -38,6 +41,8 @@ class Handlers:
             found = self._review
         elif resource.group == METRICS_GROUP:
             found = self._measured
+        elif resource.plural == COMPONENTS and not resource.group and call.verb in (Verb.GET, Verb.LIST):
+            found = self._components
         else:
             found = self._by_verb.get(call.verb)
         if found is None:

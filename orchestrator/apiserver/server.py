@@ -63,6 +63,7 @@ from orchestrator.apiserver.nodes.feed import TAG as NODES_TAG
 from orchestrator.apiserver.nodes.feed import Feed
 from orchestrator.apiserver.outbound import Outbound
 from orchestrator.apiserver.rbac import Rbac
+from orchestrator.apiserver.reads.components import component_statuses
 from orchestrator.apiserver.reads.get import get
 from orchestrator.apiserver.reads.history import read_history
 from orchestrator.apiserver.reads.list import list_objects
@@ -303,6 +304,7 @@ class ApiServer(Actor):
             },
             review=Reviews(stages.admitted, authenticator, authorizer, audiences).answer,
             measured=Measurements(storage, kinds, self._measure).answer,
+            components=partial(component_statuses, storage),
         )
 
     def _at(self, revision: int) -> Storage:

@@ -1,6 +1,17 @@
 """The rules of the core group, one module for each family of kinds. ``RULES`` has them all."""
 
-from orchestrator.api.core import config, events, namespaces, nodes, pods, quota, replication, services, volumes
+from orchestrator.api.core import (
+    components,
+    config,
+    events,
+    namespaces,
+    nodes,
+    pods,
+    quota,
+    replication,
+    services,
+    volumes,
+)
 
 RULES = (
     *pods.RULES,
@@ -12,4 +23,5 @@ RULES = (
     *volumes.RULES,
     *quota.RULES,
     *events.RULES,
+    *components.RULES,
 )

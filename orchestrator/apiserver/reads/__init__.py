@@ -1,4 +1,4 @@
-"""Requests that change nothing: ``get``, ``list`` (with ``paging``), ``watch`` and ``measured``.
+"""Requests that change nothing: ``get``, ``list`` (with ``paging``), ``watch``, ``measured`` and ``components``.
 
 ``selection`` parses the selectors of a request. ``filtering`` tests the events of a watch that the store cannot select.
 """

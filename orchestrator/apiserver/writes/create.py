@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from orchestrator.api.custom.catalog import Catalog
-from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.managed import own_by_update
@@ -13,10 +12,7 @@ from orchestrator.apiserver.objects import SYSTEM_METADATA, decode_object, settl
 def create(call: Call, old: Object | None, kinds: Catalog) -> Object:
     """The object of the body. Whether one exists already is found at the commit."""
     obj = decode_object(kinds, call, call.body())
-    metadata = obj["metadata"]
-    if metadata.get("resourceVersion") and not call.options.dry_run:  # upstream finds it when the object is stored
-        raise errors.bad_request("resourceVersion should not be set on objects to be created")
-    settle_name(call, metadata)
+    settle_name(call, obj["metadata"])
     return owned(call, obj, kinds)
 
 

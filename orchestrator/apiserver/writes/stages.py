@@ -437,6 +437,10 @@ class Stages:
         new, old, current, stored = write.new, write.old, write.current, write.plan.stored
         assert new is not None
         if old is None or current is None:
+            if (
+                new["metadata"].get("resourceVersion") and not write.call.options.dry_run
+            ):  # after admission, as upstream
+                raise errors.bad_request("resourceVersion should not be set on objects to be created")
             if current is not None:
                 raise errors.already_exists(write.resource.group, write.resource.plural, new["metadata"]["name"])
             write.result = encode(new)

@@ -44,6 +44,13 @@ async def test_a_refusal_is_in_the_words_of_kubernetes(api: Desk) -> None:
     assert (await api.create("configmaps", config_map("allowed"))).code == 201
 
 
+async def test_a_policy_refuses_a_create_before_its_resource_version_does(api: Desk) -> None:
+    await validate(api, "object.metadata.name != 'forbidden'")
+    for name, code, said in (("forbidden", 422, DENIED), ("allowed", 400, "resourceVersion should not be set")):
+        refused = await api.create("configmaps", {"metadata": {"name": name, "resourceVersion": "7"}})
+        assert (refused.code, said in message(refused)) == (code, True)
+
+
 @pytest.mark.parametrize(
     ("validation", "code", "said"),
     [
