@@ -228,7 +228,7 @@ class Engine:
         if shape.device_claims is not None or shape.extended:
             self._claim_bindings()
         known = self._known.get(facts.key)
-        if known is not None and known[1] is shape and not facts.terminating:
+        if known is not None and (known[1] is shape or _same_with_claims(known[1], shape)) and not facts.terminating:
             return
         if known is not None:
             self._queue.remove(facts.key, known[1])
@@ -397,6 +397,13 @@ class Engine:
         if self._bindings.undo(assignment.uid):
             self.binding_failed(assignment, now)
 
+    def pause_claims(self, paused: bool, now: float) -> None:
+        """While paused, pods that need devices are unschedulable."""
+        devices = self._claim_bindings().devices
+        if devices.paused != paused:
+            devices.paused = paused
+            self._wake(Event(Change.DEVICES), now)
+
     def claims_written(self, work: ClaimWork, error: str, now: float) -> None:
         """The writes have ended, and ``device_object`` got the claims as written. ``error`` is "" for success."""
         self._claim_bindings().written(work, error)
@@ -429,6 +436,11 @@ def _run_length(pods: Sequence[Waiting]) -> int:
 def _stays(before: Placed, facts: PodFacts, shape: Shape) -> bool:
     """Whether the pod is on the same node with the same shape. It may have started to terminate."""
     return before.node == facts.node and before.shape is shape and before.terminating <= facts.terminating
+
+
+def _same_with_claims(before: Shape, shape: Shape) -> bool:
+    """The shapes of pods with ResourceClaims are not shared, so equal ones are different objects."""
+    return before.key == shape.key and before.device_claims == shape.device_claims
 
 
 def _is_less(shape: Shape, before: Shape) -> bool:

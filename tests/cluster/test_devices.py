@@ -202,6 +202,29 @@ async def test_a_new_scheduler_fences_the_allocation_that_the_old_one_has_sent(c
     assert late.value.code == 409
 
 
+async def test_other_pods_are_scheduled_while_claims_cannot_be_written(c: Cluster) -> None:
+    doubtful = claim("old")
+    doubtful["metadata"]["finalizers"] = [FINALIZER]
+    await c.faults.refuse(500, SCHEDULER, verb="patch", path="*resourceclaims*")
+    await apply(c, resource_slice("node-1", gpus(1)), doubtful, pod("p", "old"))
+    await apply(c, pod("plain"))
+    assert set(await running(c)) == {"plain"}
+    assert "earlier scheduler" in await refusal(c, "p")
+    await c.faults.heal()
+    await c.advance(seconds=15)
+    assert set(await running(c)) == {"plain", "p"}
+
+
+async def test_a_pod_whose_binding_is_refused_backs_off(c: Cluster) -> None:
+    await c.faults.refuse(403, SCHEDULER, path="*/binding", times=50)
+    await apply(c, resource_slice("node-1", gpus(1)), pod("p", templates=ONE))
+    assert await running(c) == {}
+    assert await taken(c) == []
+    await c.faults.heal()
+    await c.advance(seconds=30)
+    assert await running(c) == {"p": "node-1"}
+
+
 async def test_a_refused_allocation_frees_its_device(c: Cluster) -> None:
     await c.faults.refuse(403, SCHEDULER, path="*resourceclaims*/status", times=1, message="no")
     await apply(c, resource_slice("node-1", gpus(1)), pod("p", templates=ONE))
@@ -235,6 +258,7 @@ async def test_a_pod_waits_for_its_volume_and_its_device(c: Cluster) -> None:
     await c.faults.refuse(503, SCHEDULER, path="*resourceclaims*/status")
     await apply(c, resource_slice("node-3", gpus(1)), volume, both)
     assert (await c.get("pvc/data"))["status"]["phase"] == "Bound"
+    assert "still trying to write claim" in (await events(c, "FailedScheduling"))[-1]
     assert await running(c) == {}
     await c.faults.heal()
     await c.advance(seconds=15)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 
 from actors import Context
 from orchestrator.client.cache import Cache
@@ -17,6 +18,7 @@ from orchestrator.scheduler.engine import Engine
 from orchestrator.scheduler.outcome import ClaimWork, Outcome, Release
 
 KINDS = (DEVICECLASSES, DEVICETAINTRULES, RESOURCESLICES, RESOURCECLAIMS)
+TAKE_OVER_SECONDS = 1.0
 POLL_SECONDS = 0.005
 POLL_MAX_SECONDS = 1.0
 """The delay between two looks at a cache that is catching up doubles from the first to the second."""
@@ -39,20 +41,38 @@ class DeviceFeed:
         self.changed: dict[str, dict[str, None]] = {kind.label: {} for kind in KINDS}
         """The keys that the engine has not seen yet, by the label of their kind."""
         self.ready = False
-        """The caches are complete, and have every allocation of an earlier scheduler."""
+        """The caches are complete. Until then no pod is scheduled."""
+        self._took_over = False
+        """The cache has every allocation of an earlier scheduler. Until then no device is allocated."""
 
     async def start(self) -> None:
         for kind in KINDS:
             self._caches[kind] = await self._informers.subscribe(kind, self._context.ref, _own_keys)
-        revision, delay = await self._writer.take_over(), POLL_SECONDS
-        claims = self._caches[RESOURCECLAIMS]
-        while claims.revision < revision or not all(cache.synced for cache in self._caches.values()):
+        self._context.task(self._take_over(), "take over claims")
+        # Writes of claims may fail until some pod runs, such as a webhook's, so other pods wait only for a moment.
+        patience = self._context.clock.monotonic() + TAKE_OVER_SECONDS
+        await self._until(lambda: self._took_over or self._context.clock.monotonic() > patience)
+        await self._until(lambda: all(cache.synced for cache in self._caches.values()))
+        self.ready = True
+        self._read_all()
+
+    async def _take_over(self) -> None:
+        revision = await self._writer.take_over()
+        await self._until(lambda: self._caches[RESOURCECLAIMS].revision >= revision)
+        self._took_over = True
+        self._read_all()
+
+    async def _until(self, holds: Callable[[], bool]) -> None:
+        delay = POLL_SECONDS
+        while not holds():
             self._informers.hasten(RESOURCECLAIMS)
             await self._context.clock.sleep(delay)
             delay = min(2 * delay, POLL_MAX_SECONDS)
-        for kind, cache in self._caches.items():  # the notifications may still be in the mailbox
+
+    def _read_all(self) -> None:
+        """The notifications for what the caches have may still be in the mailbox."""
+        for kind, cache in self._caches.items():
             self.changed[kind.label].update(dict.fromkeys(cache.keys()))
-        self.ready = True
         self._wake()
 
     def apply(self, engine: Engine, now: float) -> None:
@@ -70,6 +90,7 @@ class DeviceFeed:
             keys.clear()
         for _, work, error in shown:
             engine.claims_written(work, error, now)
+        engine.pause_claims(not self._took_over, now)
 
     def write(self, outcome: Outcome) -> None:
         for release in outcome.releases:
@@ -80,7 +101,8 @@ class DeviceFeed:
             self._event(at.key, at.uid, WARNING, "FailedScheduling", message)
 
     async def _reserve(self, work: ClaimWork) -> None:
-        at, error = work.assignment, await self._writer.reserve(work)
+        at = work.assignment
+        error = await self._writer.reserve(work, partial(self._event, at.key, at.uid, WARNING, "FailedScheduling"))
         if not error and has_binding_conditions(work.plan):
             text = f"waiting for binding conditions for device on node {at.node}"
             self._event(at.key, at.uid, NORMAL, "BindingConditionsPending", text)

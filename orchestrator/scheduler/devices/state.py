@@ -22,6 +22,7 @@ from orchestrator.scheduler.node_selector import matches_labels
 from orchestrator.scheduler.shape import Shape
 
 NOT_CREATED = "ResourceClaim not created yet"
+PAUSED = "waiting for allocations of an earlier scheduler to end"
 UNAVAILABLE = "resourceclaim not available on the node"
 NO_DEVICES = "cannot allocate all claims"
 INVALID_POOLS = "invalid resource pools were encountered"
@@ -86,6 +87,8 @@ class Devices:
     claims: dict[str, Claim] = field(default_factory=dict)
     extended_of: dict[str, set[str]] = field(default_factory=dict)
     """The keys of the claims for extended resources, by the uid of their pod."""
+    paused: bool = False
+    """Nothing may be allocated, because an earlier scheduler's allocations may still be on their way."""
     _usage: Usage = field(default_factory=Usage)
     _writing: dict[str, dict[ClaimPlan, Use]] = field(default_factory=dict)
     """The plans that are being written, by the uid of each of their claims."""
@@ -139,6 +142,8 @@ class Devices:
 
     def refusal(self, shape: Shape) -> str:
         """Why the claims of the pod cannot be used on any node; "" if they can. Only then may the rest be asked."""
+        if self.paused:
+            return PAUSED
         wanted = shape.device_claims
         if wanted is None:
             return ""

@@ -26,8 +26,11 @@ AGAIN_SECONDS = 0.5
 """The delay before a write without a definite answer is repeated."""
 QUICK_CONFLICTS = 4
 """Conflicts that are retried without that delay."""
+QUIET_FAILURES = 10
 NOT_FOUND, CONFLICT = 404, 409
 INDEFINITE = frozenset((408, 429, 500, 502, 503, 504))
+
+Warn = Callable[[str], None]
 
 
 class Refused(Exception):
@@ -42,13 +45,15 @@ class ClaimWriter:
         self.revision = 0
         """The highest revision of a claim that was read or written."""
 
-    async def reserve(self, work: ClaimWork) -> str:
-        """Allocates the claims and reserves them for the pod. Returns why that failed; "" if it did not."""
+    async def reserve(self, work: ClaimWork, warn: Warn) -> str:
+        """Allocates the claims and reserves them for the pod. Returns why that failed; "" if it did not.
+
+        ``warn`` is called if a write has to be repeated for long."""
         try:
             for use in work.plan.uses:
-                await self._in_turn(use.key, partial(self._reserve, use, work.assignment))
+                await self._in_turn(use.key, partial(self._reserve, use, work.assignment), warn)
             if work.plan.extended is not None:
-                await self._in_turn(work.claims()[-1], partial(self._extend, work, work.plan.extended))
+                await self._in_turn(work.claims()[-1], partial(self._extend, work, work.plan.extended), warn)
         except (Refused, StatusError) as error:
             return str(error)
         return ""
@@ -81,18 +86,20 @@ class ClaimWriter:
             except (StatusError, TransportError):
                 await self._clock.sleep(AGAIN_SECONDS)
 
-    async def _in_turn(self, key: str, attempt: Callable[[], Awaitable[None]]) -> None:
+    async def _in_turn(self, key: str, attempt: Callable[[], Awaitable[None]], warn: Warn | None = None) -> None:
         async with self._locks.setdefault(key, asyncio.Lock()):
-            conflicts = 0
+            failures = 0
             while True:
                 try:
                     return await attempt()
                 except StatusError as error:
                     if error.code != CONFLICT and error.code not in INDEFINITE:
                         raise
-                    conflicts += 1
-                    if error.code == CONFLICT and conflicts <= QUICK_CONFLICTS:
+                    failures += 1
+                    if error.code == CONFLICT and failures <= QUICK_CONFLICTS:
                         continue
+                    if failures == QUIET_FAILURES and warn is not None:
+                        warn(f"still trying to write claim {key}: {error}")
                 except TransportError:
                     pass
                 await self._clock.sleep(AGAIN_SECONDS)
