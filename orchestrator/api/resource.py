@@ -31,6 +31,8 @@ def _default_request(request: Object) -> None:
         request["allocationMode"] = "ExactCount"
     if request["allocationMode"] == "ExactCount":
         setdefault(request, "count", 1)
+    for toleration in request.get("tolerations") or ():
+        toleration["operator"] = toleration.get("operator") or "Equal"
 
 
 def _default_claim(obj: Object) -> None:

@@ -289,9 +289,7 @@ async def test_a_class_provides_an_extended_resource(c: Cluster) -> None:
 
 async def test_a_rule_evicts_pods_when_their_tolerations_end(c: Cluster) -> None:
     def tolerant(name: str, **limit: Any) -> Object:
-        return claim(
-            name, exactly(tolerations=[{"key": "broken", "operator": "Exists", "effect": "NoExecute", **limit}])
-        )
+        return claim(name, exactly(tolerations=[{"key": "broken", "effect": "NoExecute", **limit}]))
 
     async def progress() -> str:
         (condition,) = (await c.client.get(DEVICETAINTRULES, "all"))["status"]["conditions"]
