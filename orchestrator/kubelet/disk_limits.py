@@ -1,12 +1,13 @@
-"""Compares what containers have written with their limits of ephemeral storage."""
+"""Compares what containers and pods have written with their limits of ephemeral storage."""
 
 from __future__ import annotations
 
 from typing import Protocol, runtime_checkable
 
 from orchestrator.apimachinery.quantity import Quantity
+from orchestrator.kubelet.materials import Claims
 from orchestrator.kubelet.observed import Observed
-from orchestrator.kubelet.pod import Pod
+from orchestrator.kubelet.pod import Pod, is_sidecar
 
 RESOURCE = "ephemeral-storage"
 
@@ -19,13 +20,32 @@ class Disks(Protocol):
         """The disk space of the files that a container has written, without volumes. Raises ``RuntimeFailure``."""
 
 
-async def over_limit(pod: Pod, observed: Observed, runtime: object) -> str:
-    """Why a pod must be evicted; empty if its containers keep their limits. Raises ``RuntimeFailure``."""
-    for container in pod.every_container():
-        limits = container.resources.limits if container.resources is not None else None
-        limit, seen = (limits or {}).get(RESOURCE), observed.containers.get(container.name)
-        if not limit or seen is None or not isinstance(runtime, Disks):
-            continue
-        if await runtime.disk_bytes(seen.id) * 1000 > Quantity.parse(str(limit)).milli():
-            return f'Container {container.name} exceeded its local ephemeral storage limit "{limit}". '
+async def over_limit(pod: Pod, observed: Observed, runtime: object, materials: object) -> str:
+    """Why a pod must be evicted; empty if it keeps its limits. Raises ``RuntimeFailure``.
+
+    Each container has its own limit, and all of them with the pod's ``emptyDir`` volumes have the sum.
+    """
+    limits = {
+        one.name: Quantity.parse(str(one.resources.limits[RESOURCE]))
+        for one in pod.every_container()
+        if one.resources is not None and RESOURCE in (one.resources.limits or ())
+    }
+    if not limits or not isinstance(runtime, Disks):
+        return ""
+    used = {name: await runtime.disk_bytes(seen.id) for name, seen in observed.containers.items()}
+    for name, limit in limits.items():
+        if limit and used.get(name, 0) > limit.value():
+            return f'Container {name} exceeded its local ephemeral storage limit "{limit}". '
+    whole = _limit_of_pod(pod, limits)
+    volumes = await materials.local_bytes(pod.uid) if isinstance(materials, Claims) else 0
+    if whole and sum(used.values()) + volumes > whole.value():
+        return f"Pod ephemeral local storage usage exceeds the total limit of containers {whole}. "
     return ""
+
+
+def _limit_of_pod(pod: Pod, limits: dict[str, Quantity]) -> Quantity:
+    """The sum for the containers that run together, or more if an init container has more."""
+    alone = {one.name for one in pod.init_containers() if not is_sidecar(one)}
+    together = [limit for name, limit in limits.items() if name not in alone]
+    total = sum(together[1:], together[0]) if together else Quantity.of(0)
+    return max([total, *(limit for name, limit in limits.items() if name in alone)])

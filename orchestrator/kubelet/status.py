@@ -45,7 +45,9 @@ def pod_status(pod: Pod, observed: Observed, host: Host, now: float) -> Object:
         _add_ipv6(status, pod, observed, host)
     status["startTime"] = pod.status.get("startTime") or rfc3339(observed.start_time)
     status["qosClass"] = qos_class(pod)
-    _containers(status, pod, observed, now, host.runtime)
+    # A pod that failed before its start has no containers. kubectl would show them as waiting in place of its reason.
+    if phase != "Failed" or observed.containers or "containerStatuses" in pod.status:
+        _containers(status, pod, observed, now, host.runtime)
     for field in FOREIGN:
         if field in pod.status:
             status[field] = pod.status[field]

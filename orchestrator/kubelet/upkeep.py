@@ -66,7 +66,7 @@ class Upkeep:
     async def _round(self) -> None:
         try:
             records = list(self._records.values())
-            stopped = (one for one in records if one.observed.sandbox is not None and not one.observed.sandbox.ready)
+            stopped = (one for one in records if one.observed.containers and not one.observed.alive())
             evicted = [one for one in stopped if one.pod().status.get("reason") == EVICTED]
             await remove_remains(evicted, self._runtime, self._materials)
             await self._relieve(records)
@@ -85,7 +85,7 @@ class Upkeep:
         try:
             await self._materials.prepare(pod, record.object())
             why = await self._materials.overfull(pod, record.object())
-            why = why or await over_limit(pod, record.observed, self._runtime)
+            why = why or await over_limit(pod, record.observed, self._runtime, self._materials)
         except RuntimeFailure as failure:
             log.warning("volumes were not refreshed", pod=record.title, reason=failure.message)
             return

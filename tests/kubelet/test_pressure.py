@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from actors import LoopClock, System
 from orchestrator.client.client import Client
@@ -25,7 +26,7 @@ from orchestrator.kubelet.node import NodeConfig
 from orchestrator.kubelet.prober import SimulatedProber
 from orchestrator.kubelet.registrations import Registrations
 from orchestrator.kubelet.runtime.behaviour import Behaviours
-from orchestrator.kubelet.runtime.runtime import ContainerFigures, PodFigures
+from orchestrator.kubelet.runtime.runtime import ContainerFigures, PodFigures, RuntimePod
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.settings import CRITICAL_PRIORITY
 from tests.kubelet.pods import container, manifest
@@ -41,6 +42,11 @@ class SmallMachine(SimulatedRuntime):
     freed = 0
     """The disk space that the removal of a pod frees."""
     used: dict[str, int]
+
+    async def observe(self, uid: str) -> RuntimePod | None:
+        """As on Docker, a sandbox that was stopped is gone."""
+        pod = await super().observe(uid)
+        return replace(pod, sandbox=None) if pod and pod.sandbox and not pod.sandbox.ready else pod
 
     async def remove_pod(self, pod_uid: str) -> None:
         self.disk += self.freed

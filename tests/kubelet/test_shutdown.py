@@ -98,6 +98,7 @@ async def test_pods_fail_as_disrupted_and_new_ones_are_rejected() -> None:
     disruption = {"type": "DisruptionTarget", "status": "True", "reason": "TerminationByKubelet", "message": MESSAGE}
     assert disruption.items() <= found["web"]["conditions"][-1].items()
     assert (found["late"]["phase"], found["late"]["reason"]) == ("Failed", "NodeShutdown")
+    assert "containerStatuses" not in found["late"]
     assert found["job"] == before["job"]
 
 

@@ -25,9 +25,10 @@ def overfull(spec: Object, folder: Path) -> str:
 
 
 def used_bytes(folder: Path) -> int:
-    """The disk space of all files below ``folder``. Files with several names count once."""
+    """The disk space of all files below ``folder``, without mounts below it. Files with several names count once."""
     total, seen = 0, set()
-    for path, _, names in os.walk(folder.resolve()):
+    for path, folders, names in os.walk(folder.resolve()):
+        folders[:] = [name for name in folders if not os.path.ismount(os.path.join(path, name))]
         for name in names:
             try:
                 found = os.lstat(os.path.join(path, name))

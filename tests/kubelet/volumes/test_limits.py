@@ -50,6 +50,6 @@ async def test_a_container_above_its_limit_of_ephemeral_storage_is_named() -> No
     wanted = pod(container("free"), limited("wide", "2Mi"), limited("narrow", "1Mi"))
     seen = observed(running("free"), running("wide"), running("narrow"))
     expected = 'Container narrow exceeded its local ephemeral storage limit "1Mi". '
-    assert await over_limit(wanted, seen, Disk()) == expected
-    assert await over_limit(wanted, observed(), Disk()) == ""
-    assert await over_limit(wanted, seen, object()) == ""
+    assert await over_limit(wanted, seen, Disk(), None) == expected
+    assert await over_limit(wanted, observed(), Disk(), None) == ""
+    assert await over_limit(wanted, seen, object(), None) == ""
