@@ -28,7 +28,7 @@ async def over_limit(pod: Pod, observed: Observed, runtime: object, materials: o
     limits = {
         one.name: Quantity.parse(str(one.resources.limits[RESOURCE]))
         for one in pod.every_container()
-        if one.resources is not None and RESOURCE in (one.resources.limits or ())
+        if one.resources is not None and one.resources.limits and RESOURCE in one.resources.limits
     }
     if not limits or not isinstance(runtime, Disks):
         return ""

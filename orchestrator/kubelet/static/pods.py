@@ -13,6 +13,7 @@ from actors import Clock, Context
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object, decode_part, encode, encode_part
 from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.kubelet.admission import host_ports
 from orchestrator.kubelet.messages import ManifestsChanged
 from orchestrator.kubelet.pod import CONFIG_SEEN
 from orchestrator.kubelet.record import Record
@@ -83,15 +84,14 @@ class StaticPods:
         for record in ending:
             metadata = decode_part(record.metadata) | {"deletionTimestamp": rfc3339(now)}
             record.take(encode_part(metadata), record.status, record.rest, record.revision + 1)
+        # A pod would be rejected for a host port that its predecessor of another name still has.
+        held = {port[:2] for one in self._records.values() if one.pod().deleting for port in host_ports(one.pod())}
         new: list[Record] = []
-        for pod in self._wanted.values():
-            meta = pod["metadata"]
-            if f"{meta['namespace']}/{meta['name']}" not in self._records:
-                annotations = meta["annotations"] | {CONFIG_SEEN: rfc3339(now)}
-                parts = encode(pod | {"metadata": meta | {"annotations": annotations}})
-                new.append(StaticRecord(parts.metadata, parts.status, parts.rest, 0, now))
-                self._records[new[-1].title] = new[-1]
-                self.mirrors.expect(new[-1])
+        for record in (_record(pod, now) for pod in self._wanted.values()):
+            if record.title not in self._records and held.isdisjoint(port[:2] for port in host_ports(record.pod())):
+                self._records[record.title] = record
+                self.mirrors.expect(record)
+                new.append(record)
         return new, ending
 
     def keep_status(self, record: Record) -> None:
@@ -106,3 +106,9 @@ class StaticPods:
             if update is not None:
                 record.written(update.status, record.revision + 1)
             self.mirrors.show(record)
+
+
+def _record(pod: Object, now: float) -> Record:
+    annotations = pod["metadata"]["annotations"] | {CONFIG_SEEN: rfc3339(now)}
+    parts = encode(pod | {"metadata": pod["metadata"] | {"annotations": annotations}})
+    return StaticRecord(parts.metadata, parts.status, parts.rest, 0, now)

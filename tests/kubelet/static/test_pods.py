@@ -79,6 +79,15 @@ async def test_a_changed_manifest_starts_once_the_old_pod_has_ended(cluster: Clu
     assert [image for _, image in running(cluster)] == ["web:2"]
 
 
+async def test_a_renamed_pod_waits_for_its_host_port(cluster: Cluster, tmp_path: Path) -> None:
+    text = WEB.replace("name: app", "name: app, ports: [{containerPort: 80, hostPort: 80}]")
+    for name in ("first", "second"):
+        (tmp_path / "web.yaml").write_text(text.replace("name: web", f"name: {name}"))
+        await asyncio.sleep(15)
+    [pod] = (await cluster.client.list(PODS)).objects()
+    assert (pod["metadata"]["name"], pod["status"]["phase"]) == ("second-node-1", "Running")
+
+
 async def test_pod_and_mirror_go_with_the_file(cluster: Cluster, tmp_path: Path) -> None:
     (tmp_path / "web.yaml").unlink()
     await asyncio.sleep(14)
