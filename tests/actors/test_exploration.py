@@ -12,7 +12,9 @@ from tests.actors.exploration import explore
 from tests.actors.ledger import Ledger, Violation, check
 
 ROOT = Path(__file__).parents[2]
-MUTANTS = sorted((ROOT / "tests/actors/mutants").glob("*.patch"))
+MUTANTS = sorted(
+    patch for suite in ("actors", "nodes") for patch in (ROOT / "tests" / suite / "mutants").glob("*.patch")
+)
 
 
 @pytest.mark.parametrize("seed", range(6))
