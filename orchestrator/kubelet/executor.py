@@ -124,7 +124,7 @@ class Executor:
         if isinstance(failure, ImageFailure):
             memory.image_backoff = raised(memory.image_backoff, now)
             retry_at = now + memory.image_backoff.seconds
-            shown = "" if failure.reason == "ErrImageNeverPull" else "ImagePullBackOff"
+            shown = "" if failure.reason in ("ErrImageNeverPull", "InvalidImageName") else "ImagePullBackOff"
             memory.failure = Failure(failure.reason, failure.message, now, shown, retry_at)
             self._report.warning(record, "Failed", failure.message, name)
             self._report.warning(record, "Failed", f"Error: {failure.reason}", name)

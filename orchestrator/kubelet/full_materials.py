@@ -27,6 +27,7 @@ from orchestrator.kubelet.record import Record
 from orchestrator.kubelet.resize import container_size
 from orchestrator.kubelet.resolver import Resolver, read_resolver, resolver_of
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.image_user import check_user
 from orchestrator.kubelet.runtime.runtime import (
     ContainerConfig,
     Device,
@@ -307,9 +308,7 @@ def _resolver_of_node() -> Resolver:
 
 def _user(security: Object, name: str) -> int | None:
     user: int | None = security.get("runAsUser")
-    if security.get("runAsNonRoot") and user == 0:
-        found = "container's runAsUser breaks non-root policy"
-        raise RuntimeFailure(CONFIG_ERROR, f"{found} (container: {name})")
+    check_user(user, name, non_root=bool(security.get("runAsNonRoot")))
     return user
 
 

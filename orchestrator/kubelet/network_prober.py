@@ -10,7 +10,7 @@ from orchestrator.kubelet.grpc_health import is_serving
 from orchestrator.kubelet.hook import Commands
 from orchestrator.kubelet.http_probe import probe_http
 from orchestrator.kubelet.pod import Container, Probe
-from orchestrator.kubelet.probe import Kind
+from orchestrator.kubelet.probe import Kind, port_of
 from orchestrator.kubelet.prober import Answer
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 
@@ -74,13 +74,3 @@ class NetworkProber:
         except ExecTimeout as failure:
             return Answer(False, failure.message)
         return Answer(result.code == 0, result.output.decode(errors="replace").strip()[-512:])
-
-
-def port_of(container: Container, port: int | str) -> int:
-    """Resolve a port number or the name of a container port. Raises ``ValueError`` for an unknown name."""
-    if isinstance(port, int) or port.isdigit():
-        return int(port)
-    for one in container.ports or ():
-        if one.name == port:
-            return one.container_port
-    raise ValueError(f"expected a port named {port!r} in container {container.name}, found none")

@@ -127,6 +127,11 @@ class RestartRule(View, frozen=True):
     exit_codes: ExitCodes | None = None
 
 
+class Security(View, frozen=True):
+    run_as_user: int | None = None
+    run_as_non_root: bool | None = None
+
+
 class Container(View, frozen=True):
     name: str
     image: str = ""
@@ -146,6 +151,7 @@ class Container(View, frozen=True):
     env_from: list[dict[str, Any]] | None = None
     termination_message_path: str = "/dev/termination-log"
     termination_message_policy: str = "File"
+    security_context: Security | None = None
 
 
 class ReadinessGate(View, frozen=True):
@@ -167,7 +173,7 @@ class Sysctl(View, frozen=True):
     name: str
 
 
-class PodSecurity(View, frozen=True):
+class PodSecurity(Security, frozen=True):
     sysctls: list[Sysctl] | None = None
 
 

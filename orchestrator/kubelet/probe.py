@@ -99,7 +99,8 @@ def due(container: Container, probing: Probing, now: float, *, doubted: bool = F
         probe = probe_of(container, one.kind)
         if probe is None:
             continue
-        if one.next_at <= now or (doubted and one.next_at > now + max(probe.period_seconds, 1) + 1 / GRID_PER_SECOND):
+        postponed = one.run and one.next_at > now + max(probe.period_seconds, 1) + 1 / GRID_PER_SECOND
+        if one.next_at <= now or (doubted and postponed):
             found.append(Due(one.kind, probe))
     return found
 
@@ -147,3 +148,13 @@ def running_now(probing: Probing, kinds: list[Due], now: float) -> Probing:
     following = {one.kind: _following(one.probe, now) for one in kinds}
     rounds = [Round(one.kind, following.get(one.kind, one.next_at), one.run, one.succeeding) for one in probing.rounds]
     return msgspec.structs.replace(probing, rounds=tuple(rounds))
+
+
+def port_of(container: Container, port: int | str) -> int:
+    """Resolve a port number or the name of a container port. Raises ``ValueError`` for an unknown name."""
+    if isinstance(port, int) or port.isdigit():
+        return int(port)
+    for one in container.ports or ():
+        if one.name == port:
+            return one.container_port
+    raise ValueError(f"expected a port named {port!r} in container {container.name}, found none")

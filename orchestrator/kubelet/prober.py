@@ -7,7 +7,7 @@ from typing import Protocol
 import msgspec
 
 from orchestrator.kubelet.pod import Container, Probe
-from orchestrator.kubelet.probe import Kind
+from orchestrator.kubelet.probe import Kind, port_of
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 
 
@@ -40,6 +40,12 @@ class SimulatedProber:
         self._runtime = runtime
 
     async def ask(self, container: Container, kind: Kind, probe: Probe, *, container_id: str, ip: str) -> Answer:
+        asked = probe.http_get or probe.tcp_socket
+        if asked is not None and isinstance(asked.port, str):
+            try:
+                port_of(container, asked.port)
+            except ValueError as unknown:
+                return Answer(False, str(unknown))
         path = (probe.http_get.path or "/") if probe.http_get is not None else ""
         healthy = self._runtime.healthy(container_id, readiness=kind is not Kind.LIVENESS, path=path)
         if not healthy:

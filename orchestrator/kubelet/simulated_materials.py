@@ -10,8 +10,9 @@ from orchestrator.client.client import Client
 from orchestrator.kubelet.environment import container_of, environment, expand, referenced
 from orchestrator.kubelet.materials import BareMaterials
 from orchestrator.kubelet.node import NodeConfig, place_of
-from orchestrator.kubelet.pod import Pod
+from orchestrator.kubelet.pod import Pod, Security
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.image_user import check_user
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, Machine, Sandbox
 from orchestrator.kubelet.volumes.payload import source_payload
 from orchestrator.kubelet.volumes.sources import Sources
@@ -20,6 +21,8 @@ from orchestrator.kubelet.volumes.volumes import mount_failure
 TOKEN_VOLUME = "kube-api-access-"
 """The prefix of the volume that admission adds to every pod. It is not checked, because that would cost each simulated
 pod a read."""
+
+NO_SECURITY = Security()
 
 replace = msgspec.structs.replace
 
@@ -85,6 +88,9 @@ class SimulatedMaterials(BareMaterials):
         self, pod: Pod, obj: Object, name: str, *, attempt: int, image_id: str, sandbox: Sandbox | None
     ) -> ContainerConfig:
         bare = await super().container(pod, obj, name, attempt=attempt, image_id=image_id, sandbox=sandbox)
+        own = pod.container(name)
+        if own is not None and (own.security_context or (pod.spec.security_context or NO_SECURITY).run_as_non_root):
+            _check_user(name, own.security_context or NO_SECURITY, pod.spec.security_context or NO_SECURITY)
         if not obj:
             return bare
         container = container_of(obj["spec"], name)
@@ -93,3 +99,9 @@ class SimulatedMaterials(BareMaterials):
         env = environment(pod, container, found, [], place)
         command, args = (tuple(expand(word, env) for word in words) for words in (bare.command, bare.args))
         return replace(bare, env=tuple(env.items()), command=command, args=args)
+
+
+def _check_user(name: str, own: Security, shared: Security) -> None:
+    """What the container does not set comes from the pod. A simulated image has no user of its own."""
+    non_root = shared.run_as_non_root if own.run_as_non_root is None else own.run_as_non_root
+    check_user(shared.run_as_user if own.run_as_user is None else own.run_as_user, name, non_root=bool(non_root))

@@ -20,6 +20,7 @@ BACK_OFF = re.compile(r'^Back-off pulling image( "[^"]*")?(: )?')
 _TROUBLE = re.compile(r"error|exception|fatal|panic|fail|cannot|can't|denied|refused|not found|no such", re.IGNORECASE)
 _ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 LONGEST_LINE = 200
+HOOK_FAILED = "FailedPostStartHook"
 SETUP_EVENTS = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "FailedMapVolume")
 
 
@@ -47,10 +48,14 @@ def why_not_running(pod: Object) -> Search[Reason | None]:
         reason = waiting.get("reason", "")
         if reason in IMAGE:
             return (yield from _image(pod, container, waiting))
-        if reason in ("CrashLoopBackOff", "RunContainerError", "CreateContainerError", "StartError"):
+        if reason in (
+            "CrashLoopBackOff",
+            "RunContainerError",
+            "CreateContainerError",
+            "StartError",
+            "PostStartHookError",
+        ):
             return (yield from _crash(pod, container, status, waiting))
-        if reason == "PostStartHookError":
-            return _hook(pod, container, waiting)
         if reason and reason not in STARTING:
             return _configuration(pod, container, waiting)
         if container.get("restartPolicy") != "Always" and container in (pod["spec"].get("initContainers") or ()):
@@ -120,14 +125,6 @@ def _image(pod: Object, container: Object, waiting: Object) -> Search[Reason]:
     )
 
 
-def _hook(pod: Object, container: Object, waiting: Object) -> Reason:
-    return Reason(
-        f"container {container['name']} of {title(PODS, pod)} is ended because lifecycle.postStart fails: "
-        f"{sentence(waiting.get('message', ''))}",
-        "Correct the hook, or remove it.",
-    )
-
-
 def _configuration(pod: Object, container: Object, waiting: Object) -> Reason:
     detail = sentence(waiting.get("message") or waiting["reason"])
     return Reason(
@@ -150,6 +147,11 @@ def _crash(pod: Object, container: Object, status: Object, waiting: Object) -> S
         bound = f"its memory limit of {limit} (resources.limits.memory)" if limit else "the memory of the node"
         return Reason(
             f"{name} was killed because it used more than {bound}{times}", "Raise the limit, or use less memory."
+        )
+    if (container.get("lifecycle") or {}).get("postStart") and (hook := (yield from latest_event(pod, HOOK_FAILED))):
+        return Reason(
+            f"{name} is ended because lifecycle.postStart fails: {sentence(hook.get('message', ''))}{times}",
+            "Correct the hook, or remove it.",
         )
     if code is None:
         return Reason(
@@ -205,13 +207,6 @@ def _unprobed(pod: Object, container: Object) -> Reason:
     """A container whose readiness probe has no result."""
     name, probe = container["name"], container.get("readinessProbe") or {}
     said = f"{title(PODS, pod)} is not ready: container {name}"
-    port = (probe.get("httpGet") or probe.get("tcpSocket") or {}).get("port")
-    names = [one["name"] for one in container.get("ports") or () if one.get("name")]
-    if isinstance(port, str) and port not in names and not port.isdecimal():
-        return Reason(
-            f"{said} has no port named {port}, which its readinessProbe asks; it has {listing(names)}",
-            "Correct the port of the probe.",
-        )
     delay = probe.get("initialDelaySeconds")
     begins = f", which begins {delay} s after its start (initialDelaySeconds)" if delay else ""
     return Reason(

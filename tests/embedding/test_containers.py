@@ -100,3 +100,39 @@ async def test_the_last_status_of_a_deleted_pod_says_how_its_containers_ended() 
         await cluster.delete("pod/p")
         await following
     assert states[-1]["terminated"]["exitCode"] == 7
+
+
+@pytest.mark.parametrize(
+    ("spec", "reason"),
+    [
+        ({"container": {"image": "Shop/Web:1"}}, "InvalidImageName"),
+        ({"container": {"image": "web:1:2"}}, "InvalidImageName"),
+        ({"container": {"image": "${IMAGE}"}}, "InvalidImageName"),
+        ({"container": {"image": "Registry.example:5000/a/b__c-d:V1.2_x@sha256:" + "0" * 64}}, None),
+        ({"securityContext": {"runAsNonRoot": True, "runAsUser": 0}}, "CreateContainerConfigError"),
+        (
+            {"securityContext": {"runAsNonRoot": True}, "container": {"securityContext": {"runAsUser": 0}}},
+            "CreateContainerConfigError",
+        ),
+        (
+            {
+                "securityContext": {"runAsNonRoot": True, "runAsUser": 0},
+                "container": {"securityContext": {"runAsUser": 7}},
+            },
+            None,
+        ),
+    ],
+)
+async def test_a_container_that_no_real_node_would_start_waits(spec: Object, reason: str | None) -> None:
+    async with Cluster(nodes=1, clock="virtual") as cluster:
+        await cluster.apply(pod(**spec))
+        await cluster.advance(seconds=30)
+        assert (await state(cluster)).get("waiting", {}).get("reason") == reason
+
+
+async def test_a_probe_waits_for_its_initial_delay() -> None:
+    async with Cluster(nodes=1, clock="virtual") as cluster:
+        await cluster.apply(pod(container={"readinessProbe": {"tcpSocket": {"port": 80}, "initialDelaySeconds": 90}}))
+        began = cluster.age()
+        await cluster.wait("pod/p", "Ready", timeout=200)
+        assert 90 <= cluster.age() - began < 92

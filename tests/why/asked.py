@@ -61,6 +61,7 @@ RULES = (
     Rule(Behaviour(run_seconds=inf), image="hangs:*"),
     Rule(Behaviour(run_seconds=1, exit_code=4), image="fails:*"),
     Rule(Behaviour(run_seconds=58, exit_code=2), image="fails-later:*"),
+    Rule(Behaviour(commands=lambda words: (1, "no such table")), image="fussy:*"),
     Rule(Behaviour(stop_seconds=900), image="slow:*"),
     Rule(Behaviour(http={"/up": (503, "no database")}), image="broken:*"),
     Rule(Behaviour(memory_bytes=200 * 1024 * 1024), image="greedy:*"),

@@ -93,6 +93,24 @@ TOGETHER = [
     ),
     asked("node name and wrong labels", "pod/web", pod(spec="nodeName: node-1, nodeSelector: {disk: ssd}")),
     asked("request of the whole pod", "pod/web", pod(spec="resources: {requests: {cpu: 500}}")),
+    asked("root is forbidden", "pod/web", pod(container="securityContext: {runAsNonRoot: true, runAsUser: 0}")),
+    asked("invalid image name", "pod/web", pod(image="Shop/Web:1:2")),
+    asked(
+        "probe of an unknown port",
+        "pod/web",
+        pod(container="ports: [{name: web, containerPort: 80}], readinessProbe: {httpGet: {port: http}}"),
+    ),
+    asked(
+        "probe begins late",
+        "pod/web",
+        pod(container="readinessProbe: {tcpSocket: {port: 80}, initialDelaySeconds: 900}"),
+    ),
+    asked(
+        "ephemeral volume of an unknown class",
+        "pod/web",
+        pod(container=MOUNT, spec=f"volumes: [{{name: v, ephemeral: {{volumeClaimTemplate: {{spec: {SCRATCH}}}}}}}]"),
+    ),
+    asked("failing hook", "pod/web", pod(image="fussy:1", container="lifecycle: {postStart: {exec: {command: [x]}}}")),
     asked("evicted", "pod/web", pod(), act=evicts),
     asked("missing secret in the environment", "pod/web", pod(container="envFrom: [{secretRef: {name: keys}}]")),
     asked(

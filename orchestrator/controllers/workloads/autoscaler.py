@@ -58,6 +58,7 @@ PERIOD_SECONDS = 15.0
 SHARED_SECONDS = 1.0
 """Autoscalers that run within this time share one measurement."""
 NO_READINGS: Readings = {}
+BY_TARGET = "scale-target"
 STEADY_ROUND = ""
 """The key of the work that compares the inputs of all steady autoscalers. No object has it."""
 
@@ -215,7 +216,7 @@ class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
         return [Watched(self.kind, _changed)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {PODS: {}} | {kind: {} for kind in FOLLOWED}
+        return {PODS: {}, self.kind: {BY_TARGET: _by_target}} | {kind: {} for kind in FOLLOWED}
 
     async def reconcile(self, key: str) -> Outcome:
         if key == STEADY_ROUND:
@@ -250,6 +251,12 @@ class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
         if not target.selector:
             lacking = (ACTIVE, False, "InvalidSelector", "the HPA target's scale is missing a selector")
             return self._status(view, target, None, [lacking], (), now)
+        rivals = self.cache(self.kind).by_index(BY_TARGET, *_by_target(view))
+        if len(rivals) > 1:
+            names = " ".join(sorted(one.key for one in rivals))
+            text = f"pods by selector {target.selector} are controlled by more than one HPA (e.g. [{names}])"
+            self.event(self.kind, view, "AmbiguousSelector", text, warning=True)
+            return self._status(view, target, None, [(ACTIVE, False, "AmbiguousSelector", text)], (), now)
         measured = await self._measurements()
         pods = self._pods_of(parse_labels(target.selector), view.namespace)
         readings = await read(view.spec, view.namespace, target.selector, self._read_metrics)
@@ -410,6 +417,11 @@ def until_next_period(now: float) -> float:
     """Seconds. A boundary less than 1 s away belongs to the present run, whose timer was early."""
     wait = PERIOD_SECONDS - now % PERIOD_SECONDS
     return wait if wait >= 1.0 else wait + PERIOD_SECONDS
+
+
+def _by_target(view: View) -> tuple[str]:
+    reference = view.spec["scaleTargetRef"]
+    return (f"{view.namespace}/{reference['kind']}/{reference['name']}",)
 
 
 def _changed(old: View | None, new: View | None) -> Iterable[str]:

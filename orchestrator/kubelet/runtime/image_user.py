@@ -1,4 +1,4 @@
-"""Checks the user of an image for ``runAsNonRoot``. Pure."""
+"""Checks the user of a container or its image for ``runAsNonRoot``. Pure."""
 
 from __future__ import annotations
 
@@ -20,3 +20,10 @@ def check_non_root(user: str, container: str) -> None:
         return
     message = f"container has runAsNonRoot and {problem} (container: {container})"
     raise RuntimeFailure("CreateContainerConfigError", message)
+
+
+def check_user(user: int | None, container: str, *, non_root: bool) -> None:
+    """Raise ``RuntimeFailure`` if ``runAsUser`` contradicts ``runAsNonRoot``."""
+    if non_root and user == 0:
+        message = f"container's runAsUser breaks non-root policy (container: {container})"
+        raise RuntimeFailure("CreateContainerConfigError", message)

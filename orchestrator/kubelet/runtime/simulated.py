@@ -21,6 +21,7 @@ from orchestrator.client.node_images import Images
 from orchestrator.kubelet.runtime.answering import Answered, HttpPort, Pages, page
 from orchestrator.kubelet.runtime.behaviour import Behaviour, run_seconds
 from orchestrator.kubelet.runtime.errors import ImageFailure, NoSuchContainer, RuntimeFailure
+from orchestrator.kubelet.runtime.image_name import check_name
 from orchestrator.kubelet.runtime.runtime import (
     Container,
     ContainerConfig,
@@ -181,6 +182,7 @@ class SimulatedRuntime:
         self._labels.pop(pod_uid, None)
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
+        check_name(image)
         behaviour = self._world.behaviours.of(image, {})
         if behaviour.pull_error:
             raise _not_pulled(image, behaviour)

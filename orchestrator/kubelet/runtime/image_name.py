@@ -1,0 +1,25 @@
+"""Checks the name of an image by the grammar that registries and container engines share. Pure."""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+
+from orchestrator.kubelet.runtime.errors import ImageFailure
+
+MAX_NAMES = 1024
+"""Valid names that are remembered."""
+_LABEL = r"[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?"
+_REGISTRY = rf"(?:{_LABEL}(?:(?:\.{_LABEL})+(?::[0-9]+)?|:[0-9]+)|\[[0-9a-fA-F:]+\](?::[0-9]+)?)"
+_FOLDER = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
+_NAME = rf"(?:{_REGISTRY}/)?{_FOLDER}(?:/{_FOLDER})*(?::\w[\w.-]{{0,127}})?(?:@[a-z0-9+._-]+:[0-9a-fA-F]{{32,}})?"
+MAX_LENGTH = 1024
+"""Far above every valid name; it bounds the time of the match."""
+
+
+@lru_cache(MAX_NAMES)
+def check_name(image: str) -> None:
+    """Raises ``ImageFailure``."""
+    if len(image) > MAX_LENGTH or not re.fullmatch(_NAME, image, re.ASCII):
+        why = f'couldn\'t parse image name "{image}": invalid reference format'
+        raise ImageFailure("InvalidImageName", f'Failed to apply default image tag "{image}": {why}')

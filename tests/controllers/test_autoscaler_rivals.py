@@ -1,0 +1,18 @@
+"""Autoscalers that name the same workload."""
+
+from __future__ import annotations
+
+from orchestrator import Cluster
+from tests.why.parts import scaler
+from tests.why.situations import workload
+
+
+async def test_two_autoscalers_of_one_workload_leave_it_alone(cluster: Cluster) -> None:
+    await cluster.apply(scaler("minReplicas: 2"))
+    await cluster.apply(scaler("minReplicas: 3").replace("{name: web}", "{name: other}"))
+    await cluster.apply(workload())
+    await cluster.advance(seconds=60)
+    assert (await cluster.get("deployment/web")).spec.replicas == 1
+    assert "AmbiguousSelector" in [one.reason for one in (await cluster.get("hpa/web")).status.conditions]
+    await cluster.delete("hpa/other")
+    await cluster.wait("deployment/web", lambda found: found.spec.replicas == 2)
