@@ -386,6 +386,10 @@ async def test_autoscalers_at_rest_are_compared_together_and_not_evaluated() -> 
         load.milli = 50
         full = autoscaler([cpu({"type": "Utilization", "averageUtilization": 10})])
         full["metadata"]["name"], full["spec"]["maxReplicas"] = "full", 2
+        full["spec"]["scaleTargetRef"]["name"] = "full"
+        await client.create(
+            DEPLOYMENTS, deployment(replicas=2) | {"metadata": {"name": "full", "namespace": "default"}}
+        )
         await client.create(HORIZONTALPODAUTOSCALERS, full)
         await system.clock.sleep(1200.0)
         worked.clear()

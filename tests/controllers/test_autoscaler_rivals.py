@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from orchestrator import Cluster
+from orchestrator.client.kinds import HORIZONTALPODAUTOSCALERS
 from tests.why.parts import scaler
 from tests.why.situations import workload
 
@@ -13,6 +14,7 @@ async def test_two_autoscalers_of_one_workload_leave_it_alone(cluster: Cluster) 
     await cluster.apply(workload())
     await cluster.advance(seconds=60)
     assert (await cluster.get("deployment/web")).spec.replicas == 1
-    assert "AmbiguousSelector" in [one.reason for one in (await cluster.get("hpa/web")).status.conditions]
+    status = (await cluster.client.get(HORIZONTALPODAUTOSCALERS, "web", "default"))["status"]
+    assert "AmbiguousSelector" in [one["reason"] for one in status["conditions"]]
     await cluster.delete("hpa/other")
     await cluster.wait("deployment/web", lambda found: found.spec.replicas == 2)

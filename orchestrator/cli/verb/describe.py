@@ -64,6 +64,7 @@ def described(session: Session, resource: Resource, obj: Object, options: argpar
 def events_of(session: Session, obj: Object) -> list[Object]:
     metadata = obj["metadata"]
     uid = metadata["uid"] if obj.get("kind") != "Node" else metadata["name"]
+    uid = (metadata.get("annotations") or {}).get("kubernetes.io/config.mirror", uid)  # that of the static pod
     fields = f"involvedObject.name={metadata['name']}"
     try:
         found = session.list(session.find("events"), metadata.get("namespace", ""), fields=fields)
