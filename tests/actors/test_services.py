@@ -95,8 +95,8 @@ def test_the_meter_is_scraped_and_traced_and_drains_at_sigterm() -> None:
             assert process.stdout is not None
             port, metrics = (int(word) for word in process.stdout.readline().split() if word.isdigit())
             with socket.create_connection(("127.0.0.1", port), 30.0) as client, client.makefile("rb") as replies:
-                client.sendall(b"3\n" * 50 + b"three\n")
-                assert [replies.readline() for _ in range(51)] == [b"ok\n"] * 50 + [b"expected a number\n"]
+                client.sendall(b"3\n" * 20 + b"three\n")  # Their spans must fit in the pipe, which is read later.
+                assert [replies.readline() for _ in range(21)] == [b"ok\n"] * 20 + [b"expected a number\n"]
                 opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
                 with opener.open(f"http://127.0.0.1:{metrics}/metrics", timeout=30.0) as page:
                     assert b'actors_actors{kind="Meter",system="meter"} 1.0' in page.read()
@@ -105,10 +105,10 @@ def test_the_meter_is_scraped_and_traced_and_drains_at_sigterm() -> None:
             assert process.wait(30.0) == 0
         finally:
             process.kill()
-    assert "total 150" in lines
+    assert "total 60" in lines
     spans = [json.loads(line) for line in lines if line.startswith("{")]
     requests = {span["context"]["span_id"] for span in spans if span["name"] == "request"}
-    assert len({span["parent_id"] for span in spans if span["name"] == "meter Use"} & requests) == 50
+    assert len({span["parent_id"] for span in spans if span["name"] == "meter Use"} & requests) == 20
 
 
 async def test_the_shop_keeps_carts(tmp_path: Path) -> None:
