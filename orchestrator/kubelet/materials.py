@@ -117,6 +117,7 @@ class BareMaterials:
             env=tuple((variable.name, variable.value) for variable in container.env or ()),
             memory_bytes=_memory_limit(container),
             role=role_of(pod, container),
+            termination_message_policy=container.termination_message_policy,
         )
 
     def logins(self, record: Record) -> FindLogins | None:

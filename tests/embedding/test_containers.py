@@ -10,6 +10,7 @@ import pytest
 
 from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.kubelet.runtime.runtime import LogOptions
 from orchestrator.kubelet.runtime.stage import Stage
 
 pytestmark = pytest.mark.slow
@@ -128,6 +129,26 @@ async def test_a_container_that_no_real_node_would_start_waits(spec: Object, rea
         await cluster.apply(pod(**spec))
         await cluster.advance(seconds=30)
         assert (await state(cluster)).get("waiting", {}).get("reason") == reason
+
+
+async def test_a_container_writes_to_standard_error_and_leaves_a_message() -> None:
+    async def fails(stage: Stage) -> int:
+        stage.log("starting")
+        stage.log("no disk", stderr=True)
+        stage.termination_message = "see the log"
+        return 2
+
+    async with Cluster(nodes=1, clock="virtual") as cluster:
+        cluster.behave(Rule(Behaviour(play=fails)))
+        await cluster.apply(pod(restartPolicy="Never"))
+        await cluster.wait("pod/p", "phase=Failed")
+        ended = (await state(cluster))["terminated"]
+        runtime, name = cluster.node_factory.simulated["node-1"], ended["containerID"].partition("://")[2]
+        logs = {
+            one: [text async for text in runtime.logs(name, LogOptions(stream=one))] for one in ("Stdout", "Stderr")
+        }
+    assert ended["message"] == "see the log"
+    assert logs == {"Stdout": [b"starting\n"], "Stderr": [b"no disk\n"]}
 
 
 async def test_a_probe_waits_for_its_initial_delay() -> None:

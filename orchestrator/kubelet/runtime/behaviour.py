@@ -58,6 +58,10 @@ class Behaviour(msgspec.Struct, frozen=True):
     """Returns exit code and output of an exec. None: every command succeeds without output."""
     play: Play | None = None
     """A coroutine function that simulates the container. Its return value is the exit code; an exception is a crash."""
+    error_lines: tuple[str, ...] = ()
+    """Lines on standard error at the start, after ``log_lines``."""
+    termination_message: str = ""
+    """What the container has written to its ``terminationMessagePath`` when it ends."""
 
 
 class Rule(msgspec.Struct, frozen=True):
@@ -120,6 +124,8 @@ class _Settings(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
     log_lines: tuple[str, ...] = ()
     timed_lines: tuple[tuple[float, str], ...] = ()
     http: dict[str, tuple[int, str]] = {}
+    error_lines: tuple[str, ...] = ()
+    termination_message: str = ""
 
 
 def read_rule(document: dict[str, Any]) -> Rule:

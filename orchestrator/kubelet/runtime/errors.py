@@ -16,6 +16,10 @@ class ImageFailure(RuntimeFailure):
     """The image is not available: ErrImagePull, ErrImageNeverPull or InvalidImageName."""
 
 
+def never_pulled(image: str) -> ImageFailure:
+    return ImageFailure("ErrImageNeverPull", f'Container image "{image}" is not present with pull policy of Never')
+
+
 class ExecTimeout(RuntimeFailure):
     """A command exceeded its timeout."""
 

@@ -17,6 +17,9 @@ import msgspec
 from orchestrator.client.node_usage import Details
 from orchestrator.kubelet.support import Support
 
+FALLBACK_LINES, FALLBACK_BYTES = 80, 2048
+"""The end of a log that is the termination message with ``FallbackToLogsOnError`` (upstream's limits)."""
+
 
 class State(StrEnum):
     """The state of a container, which is ``CREATED`` until its program runs."""

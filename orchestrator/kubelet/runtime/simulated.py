@@ -20,9 +20,11 @@ from orchestrator.apimachinery.timestamps import rfc3339_micro
 from orchestrator.client.node_images import Images
 from orchestrator.kubelet.runtime.answering import Answered, HttpPort, Pages, page
 from orchestrator.kubelet.runtime.behaviour import Behaviour, run_seconds
-from orchestrator.kubelet.runtime.errors import ImageFailure, NoSuchContainer, RuntimeFailure
+from orchestrator.kubelet.runtime.errors import ImageFailure, NoSuchContainer, RuntimeFailure, never_pulled
 from orchestrator.kubelet.runtime.image_name import check_name
 from orchestrator.kubelet.runtime.runtime import (
+    FALLBACK_BYTES,
+    FALLBACK_LINES,
     Container,
     ContainerConfig,
     ContainerFigures,
@@ -42,7 +44,7 @@ from orchestrator.kubelet.runtime.runtime import (
 )
 from orchestrator.kubelet.runtime.simulated_world import DEFAULT_MACHINE as DEFAULT_MACHINE
 from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld as SimulatedWorld
-from orchestrator.kubelet.runtime.stage import Stage
+from orchestrator.kubelet.runtime.stage import ErrorLine, Stage
 from orchestrator.kubelet.support import Support
 
 KILLED = 137
@@ -176,6 +178,7 @@ class SimulatedRuntime:
             self._stages.pop(one.id, None)
             self._world.roles.pop(one.id, None)
             self._world.memory_limits.pop(one.id, None)
+            self._world.from_logs.discard(one.id)
             self._used.pop(one.id, None)
             if one.id in self._plays:
                 self._plays.pop(one.id).cancel()
@@ -184,6 +187,8 @@ class SimulatedRuntime:
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
         check_name(image)
         behaviour = self._world.behaviours.of(image, {})
+        if behaviour.pull_error and policy == "Never":
+            raise never_pulled(image)
         if behaviour.pull_error:
             raise _not_pulled(image, behaviour)
         return f"simulated://{image}"
@@ -216,6 +221,8 @@ class SimulatedRuntime:
         self._pods[pod_uid] = replace(pod, containers=(*pod.containers, container))
         if config.role is not Role.MAIN:
             self._world.roles[container_id] = config.role
+        if config.termination_message_policy != "File":
+            self._world.from_logs.add(container_id)
         if config.memory_bytes:
             self._world.memory_limits[container_id] = config.memory_bytes
         if behaviour.play is not None:
@@ -284,7 +291,7 @@ class SimulatedRuntime:
         try:
             code = await play or 0
         except Exception as failure:
-            self._stages[container_id].log(f"{type(failure).__name__}: {failure}")
+            self._stages[container_id].log(f"{type(failure).__name__}: {failure}", stderr=True)
             code = CRASHED
         self._end(container_id, code, tell=True)
 
@@ -292,13 +299,24 @@ class SimulatedRuntime:
         container = self._find(container_id)
         if container is None or container.state is State.EXITED:
             return
-        now = self._clock.time()
-        self._put(replace(container, state=State.EXITED, finished_at=now, exit_code=code, signal=signal))
+        now, message = self._clock.time(), self._message(container, code)
+        self._put(
+            replace(container, state=State.EXITED, finished_at=now, exit_code=code, signal=signal, message=message)
+        )
         play = self._plays.pop(container_id, None)
         if play is not None and play is not asyncio.current_task():
             play.cancel()
         if tell:
             self._notify(container.pod_uid)
+
+    def _message(self, container: Container, code: int) -> str:
+        """The termination message of a container that ends with ``code``."""
+        stage = self._stages.get(container.id)
+        message = (self._behaviour(container) if stage is None else stage).termination_message
+        if message or not code or container.id not in self._world.from_logs:
+            return message
+        text = _text(self._lines(container)[-FALLBACK_LINES:], timestamps=False)
+        return text[-FALLBACK_BYTES:].decode(errors="replace")
 
     async def stop_container(self, container_id: str) -> None:
         container = self._find(container_id)
@@ -336,6 +354,7 @@ class SimulatedRuntime:
         self._used.pop(container_id, None)
         self._world.roles.pop(container_id, None)
         self._world.memory_limits.pop(container_id, None)
+        self._world.from_logs.discard(container_id)
 
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult:
         code, output = self._command(container_id, command)
@@ -375,7 +394,7 @@ class SimulatedRuntime:
             lines = lines[max(len(lines) - options.tail_lines, 0) :]
         told = found[-1] if found else (0.0, "")
         while True:
-            text = _text(lines, options.timestamps)
+            text = _text([one for one in lines if _is_of(options.stream, one[1])], options.timestamps)
             if text:
                 yield text if left is None else text[:left]
                 left = None if left is None else left - len(text)
@@ -398,7 +417,8 @@ class SimulatedRuntime:
         behaviour, began = self._behaviour(container), container.started_at
         end = container.finished_at or self._clock.time()
         timed = [(began + age, line) for age, line in behaviour.timed_lines if began + age <= end]
-        return [*((began, line) for line in behaviour.log_lines), *timed]
+        first = (*behaviour.log_lines, *map(ErrorLine, behaviour.error_lines))
+        return [*((began, line) for line in first), *timed]
 
     async def figures(self) -> list[PodFigures]:
         running = [
@@ -479,6 +499,10 @@ class SimulatedRuntime:
         pod = self._pods[container.pod_uid]
         kept = tuple(container if one.id == container.id else one for one in pod.containers)
         self._pods[pod.uid] = replace(pod, containers=kept)
+
+
+def _is_of(stream: str, line: str) -> bool:
+    return stream == "All" or (stream == "Stderr") is isinstance(line, ErrorLine)
 
 
 def _not_pulled(image: str, behaviour: Behaviour) -> ImageFailure:

@@ -62,9 +62,11 @@ class SimulatedWorld:
         self._plays: dict[asyncio.Task[None], None] = {}
         """The running coroutines that simulate containers."""
         self.labels: dict[str, dict[str, str]] = {}
-        """Labels of the pods of all nodes, by pod uid. The next five are by container id, ``<pod uid>.<...>``."""
+        """Labels of the pods of all nodes, by pod uid. The next six are by container id, ``<pod uid>.<...>``."""
         self.stages: dict[str, Stage] = {}
         """The controls of containers that a coroutine simulates."""
+        self.from_logs: set[str] = set()
+        """The containers whose termination message falls back to their log."""
         self.playing: dict[str, asyncio.Task[None]] = {}
         self.roles: dict[str, Role] = {}
         """The roles of init containers and sidecars that have not started yet."""

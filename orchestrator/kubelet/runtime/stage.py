@@ -12,6 +12,12 @@ MAX_LINES = 10_000
 """Log lines kept per container. The oldest are dropped first."""
 
 
+class ErrorLine(str):
+    """A line of the log that was written to standard error."""
+
+    __slots__ = ()
+
+
 class Stage:
     """One attempt of a simulated container. Probes, metrics and clients see the attributes that the coroutine sets.
 
@@ -32,12 +38,13 @@ class Stage:
         self.memory_bytes = 16 * 1024 * 1024
         self.http: dict[str, tuple[int, str]] = {}
         self.commands: Callable[[list[str]], tuple[int, str]] | None = None
+        self.termination_message = ""
         self.stopping = asyncio.Event()
         self.lines: deque[tuple[float, str]] = deque(maxlen=MAX_LINES)
 
-    def log(self, line: str) -> None:
+    def log(self, line: str, *, stderr: bool = False) -> None:
         """Append a line to the container's log."""
-        self.lines.append((self.clock.time(), line))
+        self.lines.append((self.clock.time(), ErrorLine(line) if stderr else line))
 
     async def sleep(self, seconds: float) -> None:
         """Sleep on the cluster's clock, which may be virtual."""

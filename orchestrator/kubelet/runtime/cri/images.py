@@ -6,7 +6,7 @@ from orchestrator.client.node_images import Image
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure, Client
 from orchestrator.kubelet.runtime.docker.mirrors import HUB, Mirrors, full_name, mirrored
-from orchestrator.kubelet.runtime.errors import ImageFailure
+from orchestrator.kubelet.runtime.errors import ImageFailure, never_pulled
 from orchestrator.kubelet.runtime.runtime import FindLogins, Login, Logins
 
 FAILED = "ErrImagePull"
@@ -25,7 +25,7 @@ async def ensure(client: Client, image: str, policy: str, logins: FindLogins | N
     if held and policy != "Always":
         return held
     if policy == "Never":
-        raise ImageFailure("ErrImageNeverPull", f'Container image "{image}" is not present with pull policy of Never')
+        raise never_pulled(image)
     problems: list[str] = []
     notes: tuple[str, ...] = ()
     for name in names:

@@ -20,10 +20,16 @@ from orchestrator.kubelet.runtime.cri.specification import (
 )
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.process.logs import read_log
-from orchestrator.kubelet.runtime.runtime import Container, LogOptions, RuntimePod, Sandbox, State
+from orchestrator.kubelet.runtime.runtime import (
+    FALLBACK_BYTES,
+    FALLBACK_LINES,
+    Container,
+    LogOptions,
+    RuntimePod,
+    Sandbox,
+    State,
+)
 
-FALLBACK_LINES = 80
-FALLBACK_BYTES = 2048
 FAILED = "EngineFailed"
 
 

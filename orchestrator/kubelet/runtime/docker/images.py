@@ -9,7 +9,7 @@ from orchestrator.client.node_images import Image
 from orchestrator.kubelet.runtime.docker.engine import engine
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, full_name, mirrored
 from orchestrator.kubelet.runtime.docker.pause import IMAGE, archive
-from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure
+from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure, never_pulled
 from orchestrator.kubelet.runtime.runtime import FindLogins, Login, Logins
 
 NO_TAG = "<none>:<none>"
@@ -31,7 +31,7 @@ async def ensure(docker: aiodocker.Docker, image: str, policy: str, logins: Find
     if held and policy != "Always":
         return held
     if policy == "Never":
-        raise ImageFailure("ErrImageNeverPull", f'Container image "{image}" is not present with pull policy of Never')
+        raise never_pulled(image)
     problems: list[str] = []
     notes: tuple[str, ...] = ()
     for name in (*mirrored(image, mirrors), full_name(image)):

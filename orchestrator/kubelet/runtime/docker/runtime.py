@@ -39,6 +39,8 @@ from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import result_of
 from orchestrator.kubelet.runtime.process.figures import machine_usage
 from orchestrator.kubelet.runtime.runtime import (
+    FALLBACK_BYTES,
+    FALLBACK_LINES,
     Container,
     ContainerConfig,
     ContainerFigures,
@@ -59,8 +61,6 @@ from orchestrator.kubelet.runtime.runtime import (
 if TYPE_CHECKING:
     import aiodocker
 
-FALLBACK_LINES = 80
-FALLBACK_BYTES = 2048
 UNCONFINED = "unconfined"
 REOPEN_SECONDS = 1.0
 """Delay before the engine's event stream is opened again after an error."""

@@ -9,7 +9,7 @@ from shutil import which
 
 import msgspec
 
-from orchestrator.kubelet.runtime.errors import ImageFailure
+from orchestrator.kubelet.runtime.errors import ImageFailure, never_pulled
 
 FOLDER = Path(__file__).parent.parent / "images"
 DEFAULT_REGISTRIES = ("docker.io/library/", "docker.io/")
@@ -69,9 +69,7 @@ class Images:
         if program is not None:
             return program
         if policy == "Never":
-            raise ImageFailure(
-                "ErrImageNeverPull", f'Container image "{image}" is not present with pull policy of Never'
-            )
+            raise never_pulled(image)
         built_in = ", ".join(sorted(BUILT_IN))
         raise ImageFailure(
             "ErrImagePull",
