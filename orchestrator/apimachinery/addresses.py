@@ -46,12 +46,12 @@ def parsed_network(text: str) -> IPv4Network | IPv6Network | None:
 
 
 def networks_of(text: str) -> tuple[IPv4Network | IPv6Network, ...]:
-    """The networks of a setting: one, or with a comma one of each IP family. Raises ``ValueError``."""
+    """Parses one network, or two separated by a comma (one of each IP family). Raises ``ValueError``."""
     return tuple(ip_network(one.strip()) for one in text.split(","))
 
 
 def pool_of(text: str) -> tuple[IPv4Network, ...]:
-    """The IPv4 addresses of a setting: networks, single addresses and ``FIRST-LAST``, with commas.
+    """Parses a comma-separated list of IPv4 networks, single addresses and ranges (``FIRST-LAST``).
 
     Raises ``ValueError``.
     """
@@ -66,7 +66,7 @@ def pool_of(text: str) -> tuple[IPv4Network, ...]:
 
 
 def in_url(address: str) -> str:
-    """The address as it is before a port: with brackets if it is one of IPv6."""
+    """The address as the host part of a URL: an IPv6 address gets brackets."""
     return f"[{address}]" if ":" in address else address
 
 

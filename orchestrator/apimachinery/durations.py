@@ -11,7 +11,7 @@ PART = re.compile(r"([0-9]+\.?[0-9]*|\.[0-9]+)([^0-9.]*)")
 
 
 def go_duration(text: str) -> float:
-    """The seconds of a duration such as ``1m30s``. Raises ValueError in the words of Go."""
+    """The seconds of a duration such as ``1m30s``. Raises ValueError with Go's error message."""
     rest = text.removeprefix("-") if text.startswith("-") else text.removeprefix("+")
     if rest == "0":
         return 0.0

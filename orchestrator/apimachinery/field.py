@@ -12,7 +12,7 @@ import msgspec
 from orchestrator.apimachinery.quoting import quote
 
 REMEMBERED_POSITIONS = 16
-"""Paths of list positions below this one are cached, so that repeated validation allocates no objects."""
+"""The paths of list indexes below this number are cached, so that repeated validation allocates no objects."""
 
 
 class Path:

@@ -132,7 +132,7 @@ def _intersection_node(left: FieldSet, right: FieldSet) -> FieldSet | None:
 
 
 def paths(fields: FieldSet, prefix: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
-    """Yield the path of every member, as the keys from the root: those of a level first, sorted, then those below."""
+    """Yield the path of every member as a tuple of keys: a node's direct members, sorted, before its deeper ones."""
     keys = sorted(key for key in fields if key != ".")
     for key in keys:
         if is_member(fields[key]):

@@ -23,7 +23,7 @@ keep about as many parts alive as the cache above."""
 
 @lru_cache(MAX_PARTS)
 def cached(part: bytes) -> bytes:
-    """``interned`` for parts that are long enough."""
+    """The cache behind ``interned``, for parts of at least ``MIN_BYTES``."""
     return part
 
 

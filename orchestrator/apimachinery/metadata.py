@@ -33,7 +33,7 @@ class _Metadata(TypedDict, total=False):
 
 _decode: Callable[[bytes], Any] = msgspec.msgpack.Decoder(_Metadata).decode
 _MAP = 0x80
-"""The first byte of an encoded map is this and the number of its fields, if these are at most 15."""
+"""MessagePack's fixmap marker: a map of at most 15 fields begins with the byte ``_MAP | number of fields``."""
 
 
 def decode_lightly(part: bytes, revision: int = 0) -> Object:

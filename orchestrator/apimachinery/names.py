@@ -239,7 +239,10 @@ def port_number(value: int) -> list[str]:
 
 
 def sysctl_name(name: str) -> str:
-    """The name of a sysctl with dots as separators. With slashes, it may have dots, as in ``net/ipv4/conf/eth0.1``."""
+    """Converts a sysctl name to the form with dots as separators.
+
+    In a name separated by slashes, such as ``net/ipv4/conf/eth0.1``, slashes and dots are swapped.
+    """
     first = next((letter for letter in name if letter in "./"), ".")
     return name if first == "." else name.translate(_SWAPPED)
 

@@ -49,7 +49,7 @@ def _merge_map(original: Object, patch: Object, type: Shape | None) -> Object:
 
 
 def _retained(original: Object, patch: Object) -> Object:
-    """A copy of ``original``; with a ``$retainKeys`` directive, only its keys."""
+    """A copy of ``original``. If the patch has a ``$retainKeys`` directive, the copy has only the listed keys."""
     keep = patch.get(RETAIN_KEYS)
     if keep is None:
         return dict(original)

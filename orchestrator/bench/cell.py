@@ -48,5 +48,5 @@ GROWTH = {
 }
 """Series of cells in which one size grows, to compare the cost per pod."""
 LONG = ("5000x150000",)
-"""Cells that the short set leaves out."""
+"""The cells that the benchmark skips with ``--short``."""
 SHORT_CHURN_SECONDS = 60.0

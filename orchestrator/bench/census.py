@@ -28,7 +28,7 @@ ALIGNMENT_BYTES = 16
 """The block size of Python's allocator."""
 _ATOMS = (int, float, str, bytes, bool, type(None))
 _BORDERS = (type, ModuleType, CodeType, BuiltinFunctionType, System, Ref, Cell, Actor)
-"""The search stops here: these are shared by all, or belong to another actor."""
+"""The search stops at objects of these types: all actors share them, or they belong to another actor."""
 
 FIRST = ("Store", "ApiServer", "Informer")
 """Objects that several actors reach are counted for these first."""
@@ -87,6 +87,6 @@ def weight(held: Any) -> int:
 def _inside(held: Any) -> Iterable[Any]:
     if isinstance(held, FunctionType):
         return held.__closure__ or ()
-    if isinstance(held, msgspec.Struct):  # one without a collector header reports no references
+    if isinstance(held, msgspec.Struct):  # gc.get_referents finds nothing in a Struct without a GC header
         return [getattr(held, name, None) for name in held.__struct_fields__]
     return gc.get_referents(held)

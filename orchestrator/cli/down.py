@@ -18,7 +18,7 @@ GRACE_SECONDS = 60
 """The most time that pods get to end by default. Most ask for 30 s."""
 MAX_GRACE_SECONDS = 600
 SILENT_SECONDS = 45.0
-"""A daemon that reports no progress for this time after the pods' deadline is given up."""
+"""After the pods' deadline, the command stops waiting for a daemon that reports no progress for this long."""
 POLL_SECONDS = 0.02
 
 

@@ -51,7 +51,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def servers(text: str) -> list[str]:
-    """Each once, in their order."""
+    """Parses a comma-separated list of servers. Keeps their order and drops duplicates."""
     return list(dict.fromkeys(server(one.strip()) for one in text.split(",")))
 
 
@@ -132,7 +132,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def moved(held: Membership, urls: Sequence[str], data_dir: Path) -> Membership:
-    """The membership with these servers, at least one of which it must know. Raises ``JoinError``."""
+    """The membership with ``urls`` as its servers. Raises ``JoinError`` if it had none of them before."""
     from orchestrator.joining.errors import JoinError
 
     if not {held.url, *held.others}.intersection(urls):
@@ -143,7 +143,7 @@ def moved(held: Membership, urls: Sequence[str], data_dir: Path) -> Membership:
 
 
 def reconfigured(held: Membership, options: argparse.Namespace, data_dir: Path) -> Membership:
-    """The membership with the settings of the file. The node keeps its runtime, which has its containers."""
+    """The membership with newly read settings, except for the runtime, which holds the node's containers."""
     kept = {"runtime": held.settings.get("runtime", "auto")}
     return msgspec.structs.replace(held, settings=document(configured(options, data_dir)) | kept)
 
@@ -206,7 +206,7 @@ def described(options: argparse.Namespace, data_dir: Path, url: str, cluster: An
 
 
 def reached(url: str) -> tuple[str, str]:
-    """The addresses of this machine and of the server on the way between them. Nothing is sent."""
+    """The local address that this machine uses to reach the server, and the server's address. Sends no packet."""
     parts = urlsplit(url)
     assert parts.hostname
     [(family, _, _, _, where), *_] = socket.getaddrinfo(parts.hostname, parts.port, type=socket.SOCK_DGRAM)

@@ -17,7 +17,7 @@ NETWORK = (
     ("discovery.k8s.io", ["endpointslices"]),
     ("networking.k8s.io", ["networkpolicies"]),
 )
-"""What the network of a node follows: Services, routes to other nodes, and the pods that policies are about."""
+"""The resources that a node watches for its network: to proxy Services, route to nodes and enforce NetworkPolicies."""
 BINDINGS = (
     ("podium:joining-nodes", "system:node-bootstrapper", JOINING),
     ("podium:joining-nodes-approved", f"{REQUESTS}:nodeclient", JOINING),

@@ -15,7 +15,7 @@ MADE = (
     *("nftables", "joined"),
     *("store", "pki", "pods", "volumes", "claims", "nodes", "kubeconfig", "daemon.json", "daemon.log", "identity"),
     *("service-range", "history", members.FOUNDERS, members.JOIN),
-    "network",  # Last: after a failure it tells the next attempt that the engine can delete what is left.
+    "network",  # Deleted last: after a failure it tells the next attempt that Docker can delete the rest.
 )
 """The files and folders that a cluster creates in its data directory."""
 

@@ -27,7 +27,7 @@ NOT_EXECUTABLE = 126
 """The exit codes of a shell for a command that cannot be started."""
 MAX_NODES = 5000
 BUSY = 4.0
-"""Load average for each core from which on the command waits for its cluster. Clients in Go give up a TLS handshake
+"""At this load average per core or above, the command starts only after its cluster. Go clients give up a TLS handshake
 after ten seconds, and on a busy machine a cluster can take longer to start."""
 
 

@@ -11,7 +11,7 @@ from orchestrator.cli.terminal import CommandError
 
 LINKS = "/podium/v1/links"
 SCREENS = ("BROWSER", "DISPLAY", "WAYLAND_DISPLAY")
-"""Without any of them there is no graphical browser, and a text browser cannot show the page."""
+"""A browser is opened only if one of these environment variables is set: a text browser cannot show the page."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:

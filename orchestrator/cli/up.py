@@ -134,7 +134,10 @@ def up_together(options: argparse.Namespace, config: ClusterConfig) -> int:
 
 
 def other_nodes(config: ClusterConfig) -> list[str]:
-    """Nodes that have settings and are not of this daemon. No error, because joined machines may share the file."""
+    """The nodes that have settings in the configuration but do not run in this daemon.
+
+    They are not an error, because joined machines may share the configuration file.
+    """
     from orchestrator.composition.membership import node_names
 
     return sorted(config.kubelet["nodes"].keys() - set(node_names(config)))

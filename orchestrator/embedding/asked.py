@@ -12,7 +12,7 @@ from orchestrator.client.protocol import Request
 from orchestrator.embedding.standing import Call, is_for
 
 MAX_ASKED = 10_000
-"""The newest requests are kept."""
+"""Maximum number of requests in the log; the oldest are dropped."""
 
 
 class Asked(msgspec.Struct, frozen=True):
@@ -40,7 +40,7 @@ class AskedLog:
         self._held: deque[tuple[Call, Asked]] = deque(maxlen=MAX_ASKED)
 
     def add(self, at: float, call: Call, code: int, request: Request | None) -> None:
-        """``request``: the decoded one; None if the client's was not that of a resource, or was refused before."""
+        """Record a call. ``request`` is None if the call was not for a resource, or was refused before decoding."""
         one = request or call.requests[0]
         body = msgspec.msgpack.decode(request.body) if request is not None and request.body else None
         self._held.append((call, Asked(at, call.user, call.agent, str(one.verb), call.text(), code, body)))

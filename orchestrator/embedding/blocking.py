@@ -97,7 +97,7 @@ class BlockingCluster:
         return BlockingCluster(self.call(source.copier(at, serve=serve)))
 
     def changes(self, within: float = 600.0) -> builtins.list[str]:
-        """Of a copy that ``fork`` has made: what became of the pods of each workload."""
+        """What became of the pods of each workload. Only for a copy that ``fork`` has made."""
         copy: Any = self.cluster
         return self.call(copy.changes(within))
 

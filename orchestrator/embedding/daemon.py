@@ -18,7 +18,7 @@ from orchestrator.embedding.switches import Switches
 
 
 class DaemonDoor(ServedDoor):
-    """While no fault is in force, requests cost what they cost in any daemon. Watches can be cut at any time."""
+    """Skips fault injection while no fault is in force, except for watches, which can be cut at any time."""
 
     async def serve(self, request: web.BaseRequest, who: Identity) -> web.StreamResponse:
         if self._links.sound and "watch" not in request.raw_path:
@@ -32,7 +32,7 @@ class DaemonDoor(ServedDoor):
 
 
 class FaultyDaemon(FaultyCluster):
-    """Its time is real."""
+    """A daemon's cluster with fault injection. It runs in real time."""
 
     door_type = DaemonDoor
     virtual = False

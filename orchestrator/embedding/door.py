@@ -21,8 +21,8 @@ keys take to create."""
 
 
 def listen() -> socket.socket:
-    """A free port on loopback. It is taken from now on, so that clusters that start at the same time do not meet, and
-    connections wait until the cluster accepts them."""
+    """Listen on a free loopback port. Binding it now keeps clusters that start at the same time from choosing the same
+    port, and connections wait until the cluster accepts them."""
     return socket.create_server((HOST, 0))
 
 

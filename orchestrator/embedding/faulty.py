@@ -270,7 +270,7 @@ class FaultyCluster(Composition):
         return True
 
     async def end_node(self, name: str) -> None:
-        """A machine of the cluster's own without power stays: it registers again when its power is back."""
+        """End a node, unless it is a configured machine without power, which registers again when power returns."""
         if name not in self.off or not self.node_factory.is_configured(name):
             self.off.discard(name)
             await super().end_node(name)

@@ -85,7 +85,7 @@ class Guests:
         self._held.append(guest)
 
     def have(self, port: int) -> bool:
-        """Whether the connection from ``port`` is one of theirs."""
+        """Whether one of these programs opened the connection that comes from ``port``."""
         return any(guest.loop.has(port) for guest in self._held)
 
     async def stop(self) -> None:

@@ -25,19 +25,19 @@ from orchestrator.embedding.clock import VirtualClock
 MAX_TURNS = 64
 """Iterations after which the cluster's loop runs again."""
 THREAD_SECONDS = 1.0
-"""Virtual time stands still for this long in real time while a thread of the program works, such as a handler that is
-not async. One that goes on, such as a daemon of kopf, runs in real time."""
+"""The most real time for which virtual time stands still while a thread of the program works, such as a handler that is
+not async. A thread that works longer, such as a kopf daemon, continues in real time."""
 RESOLUTION_SECONDS = 1e-6
 """Timers are due this much early, because virtual time is a sum of floats."""
 HOUSEKEEPING = ("aiohttp.helpers", "_weakref_handle")
 """The timer by which a connection pool of aiohttp looks every 15 s for connections that were idle, in real time."""
 HOUSEKEEPING_SECONDS = 86_400.0
-"""The virtual time until it looks, so that it costs a week of virtual time 7 instants, not 40,000."""
+"""The extra delay of the ``HOUSEKEEPING`` timer, so that it fires 7 times in a virtual week, not 40,000 times."""
 T = TypeVar("T")
 
 
 class Polled(selectors.DefaultSelector):
-    """Never waits: the cluster's loop does."""
+    """A selector that never blocks, because the cluster's loop does the waiting."""
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         return super().select(0)
@@ -95,7 +95,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self._plan()
 
     def _plan(self) -> None:
-        """Arrange the next turn, unless a socket causes it."""
+        """Schedule the next turn for ready callbacks or the earliest timer. A ready socket triggers its own turn."""
         if self._ready:  # type: ignore[attr-defined]
             self._around.call_soon(self.turn)
             return

@@ -66,7 +66,8 @@ class Links:
         self.ambushes: dict[str, str] = {}
         """By user: the path of the actor to kill after its next write."""
         self.reports_silence = isinstance(clock, VirtualClock)
-        """Whether the watches of components need no progress frames, which would cost most of an idle hour."""
+        """Whether the link itself ends a silenced watch after a delay. Components then need no progress frames to
+        detect silence; in virtual time these frames would be most of an idle cluster's work."""
         self._cut: set[str] = set()
         self._open: dict[Cuttable, None] = {}
         self._ends: list[Handle] = []
@@ -233,7 +234,8 @@ class Links:
 
     def _lose(self, call: Call, *, answer: bool) -> None:
         share, standing = self.faults.worst(Drop, call, lambda fault: fault.share)
-        # Half of the losses hit requests, half hit answers: of the requests that arrived, so more of these are lost.
+        # Half of the losses hit requests, half hit answers. Only requests that arrived have an answer, so the chance of
+        # losing an answer is higher.
         chance = (share / 2) / (1 - share / 2) if answer else share / 2
         if share and self.random.random() < chance:
             self._tell(call, answer)

@@ -1,4 +1,4 @@
-"""Real time for clients over HTTPS: virtual time may be over before they can react."""
+"""Extends a ``wait`` in real time, because its virtual timeout may expire before HTTPS clients can react."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import time
 from orchestrator.embedding.served_door import ServedDoor
 
 REACTION_SECONDS = 5.0
-"""How long a ``wait`` whose virtual time is over goes on while a client is connected and makes no request."""
+"""Real time that a ``wait`` continues after its virtual timeout while a connected client makes no request."""
 LOOK_SECONDS = 0.05
 
 

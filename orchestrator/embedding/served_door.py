@@ -33,7 +33,7 @@ from orchestrator.embedding.standing import Call
 from orchestrator.store.protocol import Changes
 
 STREAMS = (*STREAMED, "proxy")
-"""Subresources that ``ask`` is not called for."""
+"""Streaming subresources, whose requests do not go through ``ask``."""
 DECODED: ContextVar[Request | None] = ContextVar("decoded", default=None)
 """The decoded form of the request that the current task answers."""
 OF_GUEST: ContextVar[bool] = ContextVar("of_guest", default=False)
@@ -130,7 +130,7 @@ class ServedDoor(HttpDoor):
 
     async def serve(self, request: web.BaseRequest, who: Identity) -> web.StreamResponse:
         await self._usable.wait()
-        if self.switches is not None and request.path in self.switches.paths:  # they may need virtual time
+        if self.switches is not None and request.path in self.switches.paths:  # these routes may advance virtual time
             return await super().serve(request, who)
         self.requests += 1
         guest = self._is_guest(request.transport)

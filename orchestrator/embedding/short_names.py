@@ -1,4 +1,4 @@
-"""The methods of ``cluster.faults`` under other owners, with the same arguments."""
+"""Wraps the methods of ``cluster.faults`` as methods of other classes, with the same arguments."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def of_faults(method: Method[P, T]) -> Callable[Concatenate[Any, P], Coroutine[A
 
 
 def blocking(method: Method[P, T]) -> Callable[Concatenate[Any, P], T]:
-    """``method`` for an owner whose ``call`` runs a coroutine, and whose ``injecting`` are the asynchronous faults."""
+    """A blocking wrapper of ``method``: it calls it on ``owner.injecting`` and runs it with ``owner.call``."""
 
     @wraps(method)
     def call(owner: Any, /, *args: P.args, **options: P.kwargs) -> T:

@@ -108,7 +108,10 @@ class StandingFaults:
         return bool(self._held)
 
     def add(self, fault: OfRequests) -> Standing:
-        """Put ``fault`` in force, in place of one of its type for the same requests. An amount of 0 ends that."""
+        """Put ``fault`` in force. It replaces a fault of the same type for the same requests.
+
+        A fault whose amount is 0 only ends the earlier one.
+        """
         self._held = [one for one in self._held if _aim(one.fault) != _aim(fault)]
         standing = Standing(fault)
         if _amount(fault) > 0:

@@ -234,7 +234,7 @@ class ClusterVerbs(FaultyCluster):
         return of_namespace(self.pki.kubeconfig, namespace or self.namespace)
 
     def asked(self, who: str = "*", *, verb: str = "*", path: str = "*") -> builtins.list[Asked]:
-        """The latest requests of clients over HTTPS, oldest first, chosen as those that a fault hits."""
+        """The latest requests of HTTPS clients, oldest first. The patterns match as they do for faults."""
         return list(self.asked_log.find(who, verb, path))
 
     async def beside(self, program: Coroutine[Any, Any, Any], *, end: Callable[[], object] | None = None) -> Guest:

@@ -39,7 +39,8 @@ class Follower(Reflector):
 
     async def receive(self, message: Any) -> None:
         if isinstance(message, Open) and not self._found.empty():
-            self._found.put_nowait(message)  # The iterator returns it when it has caught up: this bounds the queue.
+            # The iterator sends the message back once it has caught up. This bounds the queue.
+            self._found.put_nowait(message)
         else:
             await super().receive(message)
 

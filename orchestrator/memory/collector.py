@@ -13,9 +13,9 @@ from typing import Any
 SKIPPED_PASSES = 7
 """Passes skipped after one that found too little: one in eight new objects of a burst is examined."""
 WORTHWHILE_OBJECTS = 1_000
-"""Garbage found in one pass from which on no pass is skipped."""
+"""If a pass collects at least this many objects, the next pass is not skipped."""
 OLDEST_GENERATION = 2
-"""Never skipped: the program asks for such a pass, and by itself it is almost never due."""
+"""Passes over this generation are never skipped: they almost always come from an explicit ``gc.collect()``."""
 
 
 class PassSkipper:

@@ -17,7 +17,7 @@ from typing import Any
 
 LARGE_BYTES = 2 << 20
 MIN_BYTES = 48 << 20
-"""Resident memory below which nothing is merged. The process of a small cluster has more: there, merging saves a tenth
+"""Resident memory below which nothing is merged. Even a small cluster's process is larger, and merging saves it a tenth
 of the time of a rollout of 1,000 pods."""
 GROWN_BYTES = 16 << 20
 """Growth since the last merge after which another is useful. A heap that grew this much since the last check is still

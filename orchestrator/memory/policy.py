@@ -40,7 +40,8 @@ class Dedicated:
 
     @cached_property
     def pages(self) -> LargePages:
-        from orchestrator.memory.large_pages import LargePages  # ctypes is slow to import, and embedders need neither
+        # Imported late: it imports ctypes, which is slow to import and which embedders do not need.
+        from orchestrator.memory.large_pages import LargePages
 
         return self._pages or LargePages()
 

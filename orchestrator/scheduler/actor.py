@@ -79,7 +79,7 @@ FOLLOWED: tuple[Kind, ...] = (
 )
 """Changes are applied in this order, so that a pod's node, claims and Services are known before the pod."""
 LATER = CSISTORAGECAPACITIES
-"""Followed from the first driver on that reports its free storage."""
+"""The kind that is watched only once some CSI driver reports its free storage."""
 WORKLOADS = {
     "ReplicaSet": REPLICASETS,
     "StatefulSet": STATEFULSETS,
@@ -249,7 +249,7 @@ class Scheduler(Actor):
                         self._take_budget(engine, key, view)
 
     def _apply_devices(self, engine: Engine, now: float) -> bool:
-        """Follows claims and devices from the first pod on that may need them. False until they are known."""
+        """Watches claims and devices once a pod may need them. Returns False until their caches are complete."""
         if self._devices is None:
             from orchestrator.scheduler.devices.feed import DeviceFeed
 

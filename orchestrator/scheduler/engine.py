@@ -125,7 +125,7 @@ class Engine:
         self._wake(Event(Change.VOLUME_LIMITS), now)
 
     def storage_driver(self, name: str, reports: bool, now: float) -> None:
-        """Takes whether a CSI driver reports its free storage."""
+        """Records whether a CSI driver reports its free storage."""
         (self.snapshot.volumes.reporting.add if reports else self.snapshot.volumes.reporting.discard)(name)
         self._wake(Event(Change.STORAGE_CAPACITY), now)
 
@@ -137,8 +137,8 @@ class Engine:
             self._wake(Event(Change.STORAGE_CAPACITY), now)
 
     def device_object(self, kind: Kind, key: str, obj: Object | None, now: float) -> None:
-        """Takes a ResourceClaim, ResourceSlice, DeviceClass or DeviceTaintRule. They are needed once
-        ``snapshot.devices`` is set."""
+        """Records a changed ResourceClaim, ResourceSlice, DeviceClass or DeviceTaintRule. The engine needs these
+        objects once ``snapshot.devices`` is set."""
         self._wake(self._claim_bindings().take(kind, key, obj), now)
 
     def _claim_bindings(self) -> ClaimBindings:
@@ -209,7 +209,7 @@ class Engine:
             )
         )
         if before is not None and _is_less(shape, before.shape):
-            self._wake(Event(Change.POD_GONE, before.shape), now)  # a smaller pod is in its place
+            self._wake(Event(Change.POD_GONE, before.shape), now)  # the pod has shrunk, which frees room
         self._wake(Event(Change.POD_PLACED, shape), now)
 
     def _shape(self, facts: PodFacts, assumed: Waiting | None, before: Placed | None) -> Shape:

@@ -57,7 +57,7 @@ class Release:
     pod: str
     pod_uid: str
     deallocate: bool = False
-    """Even if something else has allocated it."""
+    """Deallocate the claim even if the scheduler did not allocate it."""
     delete: bool = False
 
 

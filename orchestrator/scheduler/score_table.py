@@ -18,7 +18,7 @@ from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
 DEEP_LEVELS = 16
 """Levels of one column that are computed at once."""
 WIDE_AFTER = 3
-"""After this many columns computed a level for themselves, it is computed for all columns."""
+"""Once more columns than this have needed the same level, that level is computed for all columns at once."""
 
 BLOCKED = -1
 """The score of a node that cannot take the pod."""

@@ -85,7 +85,7 @@ class Snapshot:
         self.ports: dict[tuple[str, int], dict[int, dict[str, int]]] = {}
         self.volumes = Volumes()
         self.devices: Devices | None = None
-        """ResourceClaims and devices, from the first pod on that may need them."""
+        """ResourceClaims and devices; None until a pod may need them."""
         self.namespaces: dict[str, Labels] = {}
         self.nominated: dict[str, Placed] = {}
         """Pods with a nominated node, for which room is kept there, by uid."""

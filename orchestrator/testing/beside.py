@@ -21,7 +21,7 @@ ADMISSION = "podium.example.com"
 """The name of the webhook configurations that kopf maintains."""
 LOOK_SECONDS = 0.01
 QUIET_SECONDS = 86_400.0
-"""kopf opens a watch again that is quiet for longer. By default it does so after 70 s, as it asks for no bookmarks."""
+"""kopf reopens a watch that is quiet for this long. Its default is 70 s, and it requests no bookmark events."""
 STOP_SECONDS = 10.0
 """How long a command may take to end before it is killed."""
 

@@ -60,7 +60,7 @@ class Companion:
             cluster.call(let_time_pass(cluster.cluster))  # type: ignore[arg-type]
 
     def report(self) -> list[tuple[str, str]]:
-        """What the cluster looks like now, by titles; nothing if no client has used it."""
+        """The cluster's state as pairs of title and text; empty if no client has used the cluster."""
         door = self._cluster.cluster.door if self._cluster else None
         if self._cluster is None or door is None or not door.requests:
             return []
@@ -83,7 +83,7 @@ def log_errors_only() -> None:
     """Keep the output of the command free of what the cluster logs about itself."""
     from orchestrator.daemon.process import plain_logs
 
-    plain_logs()  # first, because it spares structlog an import
+    plain_logs()  # first, because it keeps structlog from importing rich
     import logging
 
     import structlog

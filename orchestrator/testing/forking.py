@@ -30,9 +30,9 @@ ENDED = ("Succeeded", "Failed")
 MADE_BY_A_COPY = ("componentstatuses", "controllerrevisions", "endpoints", "endpointslices", "events", "leases")
 """Resources that the components of the copy maintain themselves."""
 OBJECT_PARTS = 3
-"""Values with fewer parts are no objects, but the server's own records."""
+"""The number of parts of an encoded object. Values with fewer parts are the server's internal records."""
 LOOK_SECONDS = 5.0
-"""Between two looks at the pods of nodes without power."""
+"""Interval between checks of the pods on nodes without power."""
 
 
 def objects_of(values: Iterable[Value]) -> list[Object]:
@@ -61,7 +61,8 @@ async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> lis
     skipped = await restore(cluster, first)
     await cluster.settle()
     labels = await _labels(cluster)
-    for obj in (one for one in own if one["kind"] in SCALED):  # with 0 replicas they would end the pods
+    # With 0 replicas these workloads would delete the restored pods.
+    for obj in (one for one in own if one["kind"] in SCALED):
         await cluster.delete(obj["kind"].lower(), obj["metadata"]["name"], namespace=obj["metadata"]["namespace"])
     await cluster.settle()
     deployments = _deployments(obj for obj in everything if obj["kind"] == "ReplicaSet")
@@ -79,7 +80,7 @@ async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> lis
 
 
 def _is_over(obj: Object) -> bool:
-    """Finished pods and Jobs would run again."""
+    """Whether the object is a finished or terminating pod, or a finished Job. If restored, it would run again."""
     status = obj.get("status") or {}
     if obj["kind"] == "Pod":
         return status.get("phase") in ENDED or bool(obj["metadata"].get("deletionTimestamp"))
@@ -119,7 +120,7 @@ async def _labels(cluster: ClusterVerbs) -> dict[tuple[str, str], dict[str, str]
 
 
 def placed(pod: Object, labels: dict[tuple[str, str], dict[str, str]], deployments: dict[str, str]) -> Object | None:
-    """The pod as its restored workload adopts it; None if the workload makes it anew at the same place, or must."""
+    """The pod with the labels by which its restored workload adopts it; None if its owner has to create it anew."""
     owner, metadata = _owner(pod), pod["metadata"]
     made = clean(pod)
     meta = {name: value for name, value in made["metadata"].items() if name not in ("ownerReferences", "finalizers")}

@@ -79,7 +79,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Iterator[None]:
-    """Collect garbage less often while pytest imports the tests: modules are no garbage."""
+    """Collect garbage less often while pytest imports the tests: imported modules never become garbage."""
     EMBEDDED.busy()
     try:
         return (yield)
@@ -88,7 +88,7 @@ def pytest_collection() -> Iterator[None]:
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
-    """If a test uses a cluster, keep these thresholds and never examine the imported modules. This saves 0.1 s."""
+    """If a test uses a cluster, keep collecting garbage less often, and freeze the imported modules. Saves 0.1 s."""
     if any(uses_cluster(item) for item in session.items):
         gc.freeze()
         EMBEDDED.busy()

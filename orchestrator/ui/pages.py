@@ -35,7 +35,7 @@ HEADERS = {
     "Cross-Origin-Opener-Policy": "same-origin",
 }
 FOREVER = "public, max-age=31536000, immutable"
-"""For ``assets/``, whose file names change with their contents."""
+"""The Cache-Control header for ``assets/``, whose file names change with their contents."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ def files() -> dict[str, Path]:
 
 @cache
 def page(path: str) -> Page | None:
-    """The file at the path of a request. A path without a file is a place within the page: ``index.html`` shows it."""
+    """The file for a request path. A path without a file is a client-side route, and gets ``index.html``."""
     name = path.removeprefix(ROOT).strip("/")
     found = files().get(name)
     if found is None:

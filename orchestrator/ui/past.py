@@ -28,7 +28,7 @@ REQUEST_SECONDS = 60.0
 
 
 async def serve_history(api: Ref[Any], request: web.BaseRequest, who: Identity) -> web.Response:
-    """The versions of the object at ``path``, the oldest first. ``status=false``: not where only the status changed."""
+    """The versions of the object at ``path``, oldest first. ``status=false`` omits changes of the status alone."""
     status = boolean(request.query.get("status") or "true")
     asked = ReadHistory(who, object_of(request), _limit(request), status, _number(request, "before"))
     history = await api.ask(asked, REQUEST_SECONDS)
@@ -39,7 +39,7 @@ async def serve_history(api: Ref[Any], request: web.BaseRequest, who: Identity) 
 
 
 async def serve_timeline(api: Ref[Any], request: web.BaseRequest, who: Identity) -> web.Response:
-    """The changes in ``namespace`` after the revision ``after``, the newest first. ``components=false``: of users."""
+    """The changes in ``namespace`` after revision ``after``, newest first. ``components=false``: only by users."""
     if "system:unauthenticated" in who.groups:
         raise errors.unauthorized()
     namespace, components = request.query.get("namespace", ""), boolean(request.query.get("components") or "true")
@@ -65,7 +65,7 @@ def path_of(target: Target) -> str:
 
 
 def version_of(found: PastVersion) -> Object:
-    """``time``, ``cause`` and ``deleted`` are there only if they are known and true."""
+    """A version as JSON. ``time``, ``cause`` and ``deleted`` are omitted if they are unknown or false."""
     version = {"revision": found.revision, "by": found.by, "object": found.object, "created": found.created}
     optional = {"time": found.at and rfc3339_micro(found.at), "cause": found.cause, "deleted": found.deleted}
     return version | {name: value for name, value in optional.items() if value}

@@ -20,7 +20,7 @@ from orchestrator.why.search import Reason, Subject, run_async
 Replay = Callable[[str, str, Mapping[str, Sequence[Encoded]]], Awaitable[Object]]
 """``scheduler.replay.explain`` with the cluster's configuration. The API server does not import the scheduler."""
 MAX_REPLAYED = 10_000
-"""Objects of one kind with which a placement is evaluated again. It takes about a second of CPU time."""
+"""Maximum number of objects of one kind for replaying a scheduling decision, which takes about a second of CPU time."""
 OF_CLUSTER = (
     kinds.NODES,
     kinds.PODS,
@@ -31,7 +31,7 @@ OF_CLUSTER = (
     kinds.PERSISTENTVOLUMECLAIMS,
 )
 OF_NAMESPACE = (kinds.SERVICES, kinds.REPLICASETS, kinds.STATEFULSETS, kinds.REPLICATIONCONTROLLERS)
-"""These and the former decide where a pod goes."""
+"""Kinds that are listed in the pod's namespace. With ``OF_CLUSTER`` they determine which node a pod gets."""
 
 
 async def reason(api: Ref[Any], who: Identity, asked: Subject) -> Object:

@@ -80,7 +80,7 @@ async def serve_own(api: Ref[Any], request: web.BaseRequest, who: Identity) -> w
 async def serve_why(
     api: Ref[Any], request: web.BaseRequest, who: Identity, kinds: Catalog, replay: Replay | None
 ) -> web.Response:
-    """Every read of the diagnosis is one of the caller, with the caller's rights."""
+    """Answer ``WHY`` or ``CHAIN``. Every read of the diagnosis uses the caller's identity and permissions."""
     from orchestrator.ui.reads import asked_about
     from orchestrator.ui.reasons import reason, story
 

@@ -17,7 +17,7 @@ from orchestrator.client.protocol import Identity
 LINK_SECONDS = 60.0
 SESSION_SECONDS = 12 * 3600.0
 ACCOUNT_SESSION_SECONDS = 3600.0
-"""Of a ServiceAccount, whose own tokens end after an hour too. A session does not notice the account's deletion."""
+"""The lifetime of a ServiceAccount's session, equal to that of its own tokens. Deleting the account does not end it."""
 MAX_LINKS = 1000
 """Links that have not expired. A new one replaces the oldest."""
 PREFIX = "podium-session."

@@ -1,4 +1,4 @@
-"""The entry: explains one object of any kind."""
+"""The entry point of the package: explains one object of any kind."""
 
 from __future__ import annotations
 
@@ -49,12 +49,12 @@ from orchestrator.why.workload import why_replicaset, why_workload, worst
 ENDED = frozenset(
     ("Preempted", "TaintManagerEviction", "Evicted", "NodeControllerEviction", "OwnerRefInvalidNamespace")
 )
-"""Reasons of events that say why an object went."""
+"""Reasons of events that say why an object was removed."""
 Diagnosis = Callable[[Object], Search[Reason | None]]
 
 
 def _at_once(diagnose: Callable[[Object], Reason | None]) -> Diagnosis:
-    """A diagnosis that needs the object alone."""
+    """Wraps a function that needs only the object, and no reads, as a ``Diagnosis``."""
 
     def search(obj: Object) -> Search[Reason | None]:
         yield from ()
@@ -68,7 +68,7 @@ def _workload(kind: Kind) -> Diagnosis:
 
 
 def _why_namespace(namespace: Object) -> Search[Reason | None]:
-    """The first pod in it that is in trouble."""
+    """Explains a namespace by its newest pod that has a problem."""
     pods = yield from items(PODS, namespace["metadata"]["name"])
     found = yield from worst(pods)
     if found is None:
@@ -120,7 +120,10 @@ def explain(kind: Kind, name: str, namespace: str = "") -> Search[Reason | None]
 
 
 def _gone(kind: Kind, name: str, namespace: str) -> Search[Reason]:
-    """An event that ended it, else who deleted it, else the last event: events outlive their object for an hour."""
+    """Explains an object that does not exist.
+
+    Uses an event about its end, else who deleted it, else its last event. Events outlive their object by an hour.
+    """
     named = f"{kind.kind.lower()}/{name}"
     where = f" in {namespace}" if kind.namespaced else ""
     about = f"involvedObject.name={name},involvedObject.kind={kind.kind}"

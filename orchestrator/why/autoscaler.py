@@ -64,7 +64,7 @@ def _target(scaler: Object) -> str:
 
 
 def _broken_target(scaler: Object) -> Search[Reason | None]:
-    """Pods that do not run have no usage."""
+    """Explains why the pods of the autoscaler's target do not run. Such pods report no usage."""
     wanted = scaler["spec"]["scaleTargetRef"]
     for kind in (DEPLOYMENTS, STATEFULSETS):
         if kind.kind == wanted["kind"]:

@@ -21,7 +21,7 @@ from orchestrator.why.text import author
 LAST_CHANGES = 4
 """Changes of the object's spec or metadata that are shown, and as many of its status."""
 SEARCHED = 24
-"""The last versions, among which changes of the status are looked for."""
+"""The number of recent versions that are searched for changes of the status."""
 MAX_CAUSES = 8
 """Steps back from one change. From an apply to a running pod it takes five."""
 
@@ -70,7 +70,7 @@ def chain(subject: Subject) -> Search[list[Step]]:
 
 
 def _without_silent(steps: Steps) -> list[Step]:
-    """A change of bookkeeping alone is left out; what it caused is attributed to its own cause."""
+    """Omits steps that changed no shown field. A step that such a step caused inherits the omitted step's cause."""
     shown: list[Step] = []
     skipped: dict[int, int] = {}
     for revision in sorted(steps):
@@ -84,7 +84,10 @@ def _without_silent(steps: Steps) -> list[Step]:
 
 
 def _origin_of_owner(subject: Subject, obj: Object, steps: Steps) -> Search[None]:
-    """A pod that replaces another has that one's end as its cause; who asked for such pods is told by its owner."""
+    """Add the writes that created the object's owner.
+
+    The cause of a replacement pod is only the end of the previous pod; its owner shows who asked for the pods.
+    """
     owner = controller_of(obj["metadata"])
     if owner is None or owner["kind"] not in BUILT_IN:
         return

@@ -16,7 +16,7 @@ KILLED, OUT_OF_MEMORY = 137, "OOMKilled"
 SIGNALS = {130: "SIGINT", 134: "SIGABRT", 137: "SIGKILL", 139: "SIGSEGV (it crashed)", 143: "SIGTERM"}
 CODES = {126: "its command cannot be executed", 127: "its command was not found"}
 BACK_OFF = re.compile(r'^Back-off pulling image( "[^"]*")?(: )?')
-"""Precedes the cause while the kubelet waits for its next attempt."""
+"""The prefix that the kubelet puts before the error of an image pull while it waits to retry."""
 _TROUBLE = re.compile(r"error|exception|fatal|panic|fail|cannot|can't|denied|refused|not found|no such", re.IGNORECASE)
 _ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 LONGEST_LINE = 200
@@ -25,7 +25,7 @@ SETUP_EVENTS = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "
 
 
 def telling(log: str) -> str:
-    """The last line of a log that speaks of trouble, or its last one. Escape sequences are removed."""
+    """The last line of a log that looks like an error, else its last line. Escape sequences are removed."""
     plain = _ESCAPES.sub("", log)
     lines = [line for raw in plain.splitlines() if (line := sentence("".join(filter(str.isprintable, raw))))]
     found = next((line for line in reversed(lines) if _TROUBLE.search(line)), lines[-1] if lines else "")
@@ -42,7 +42,7 @@ def containers(pod: Object) -> Iterator[tuple[Object, Object]]:
 
 
 def why_not_running(pod: Object) -> Search[Reason | None]:
-    """The first container that waits for something other than its turn, or that failed."""
+    """Explains the first container that has failed, or that waits for a reason other than a normal start."""
     for container, status in containers(pod):
         waiting = (status.get("state") or {}).get("waiting") or {}
         reason = waiting.get("reason", "")

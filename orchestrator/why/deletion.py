@@ -94,7 +94,7 @@ def _first_held(kinds: Iterable[Kind], namespace: str) -> Search[Reason | None]:
 
 
 def _dependent(name: str, obj: Object) -> Search[Reason]:
-    """What an object that is deleted in the foreground waits for: the last in the chain of those that it owns."""
+    """Explains a foreground deletion: follows the chain of dependents to the object that blocks it."""
     owner, path = obj["metadata"], [name]
     for kind in (REPLICASETS, JOBS, PODS):
         for one in (yield from items(kind, owner.get("namespace") or "")):

@@ -10,7 +10,7 @@ from orchestrator.why.text import taint_text
 
 MAX_LINES = 4
 BOOKKEEPING = ("kubectl.kubernetes.io/last-applied-configuration", "deployment.kubernetes.io/")
-"""Annotations that repeat other fields; the first one the whole object, the values of a Secret too."""
+"""Annotations that repeat other fields. last-applied-configuration repeats the whole object, even a Secret's values."""
 METADATA = ("labels", "annotations", "finalizers")
 ROUTINE = frozenset(
     ("observedGeneration", "hostIP", "hostIPs", "podIPs", "qosClass", "nodeInfo", "images", "terminatingReplicas")

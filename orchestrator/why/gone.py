@@ -16,7 +16,7 @@ BUILT_IN = {one.kind: one for one in vars(kinds).values() if isinstance(one, Kin
 
 
 def why_gone(title: str, where: str, versions: Sequence[Object]) -> Search[Reason | None]:
-    """``title`` was at ``where``. None: nothing is recorded."""
+    """Explains the deletion of ``title``; None without ``versions``. ``where`` is " in <namespace>" or ""."""
     if not versions:
         return None
     marked = [one for one in versions if one.get("deleted") or one["object"]["metadata"].get("deletionTimestamp")]

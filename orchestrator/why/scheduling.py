@@ -53,7 +53,7 @@ def why_unscheduled(pod: Object) -> Search[Reason | None]:
 
 
 def _pinned(pod: Object) -> set[str]:
-    """The nodes that the pod may only run on, as each pod of a DaemonSet has one."""
+    """The names of the nodes to which required affinity pins the pod, as it does for each pod of a DaemonSet."""
     affinity = (pod["spec"].get("affinity") or {}).get("nodeAffinity") or {}
     terms = (affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or {}).get("nodeSelectorTerms") or ()
     return {
@@ -108,12 +108,13 @@ def _refused(name: str, pod: Object, nodes: Sequence[Object], message: str, *, p
     if not nodes:
         return Reason(f"{name} has no node: the cluster has none", "Add a node.")
     counted = [(int(count), text.rstrip(".")) for count, text in _PART.findall(reasons)]
-    if pinned:  # the other nodes refuse it on purpose
+    if pinned:  # a pinned pod is meant to fail node affinity on all other nodes
         counted = [one for one in counted if "NodeAffinity" not in one[1] and "affinity/selector" not in one[1]]
     if not counted:
         return Reason(f"{name} fits no node: {message}", COMPARE)
     matching = [node for node in nodes if (pod["spec"].get("nodeSelector") or {}).items() <= labels(node).items()]
-    if matching and len(matching) < len(nodes):  # what the chosen nodes say matters more than the others' labels
+    # Report why the nodes that match the nodeSelector reject the pod, not that the other nodes do not match.
+    if matching and len(matching) < len(nodes):
         rest = [one for one in counted if "affinity/selector" not in one[1]]
         if rest and len(rest) < len(counted):
             counted, nodes = rest, matching
@@ -185,7 +186,7 @@ def _explained(name: str, pod: Object, nodes: Sequence[Object], reason: str) -> 
 
 
 def _wished(pod: Object) -> str:
-    """Such as `` zone In a,b``."""
+    """The pod's required node affinity as text, such as `` zone In a,b``."""
     affinity = (pod["spec"].get("affinity") or {}).get("nodeAffinity") or {}
     terms = (affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or {}).get("nodeSelectorTerms") or ()
     return " or".join(

@@ -164,13 +164,13 @@ def _has_port(pod: Object, name: str) -> bool:
 
 
 def _ports(pod: Object) -> list[Object]:
-    """Sidecars are init containers."""
+    """The ports of all containers, including init containers, because sidecars are init containers."""
     containers = (*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ()))
     return [port for container in containers for port in container.get("ports") or ()]
 
 
 def why_endpoints(obj: Object) -> Search[Reason | None]:
-    """Endpoints and EndpointSlices are as their Service makes them."""
+    """Explains Endpoints or an EndpointSlice by the state of its Service."""
     meta = obj["metadata"]
     service = yield from get(SERVICES, labels(obj).get("kubernetes.io/service-name", meta["name"]), meta["namespace"])
     return None if service is None else (yield from why_service(service))

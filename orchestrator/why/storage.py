@@ -121,7 +121,7 @@ def _misfit(name: str, spec: Object, volumes: Sequence[Object]) -> Reason | None
 
 
 def _resize(name: str, claim: Object) -> Search[Reason | None]:
-    """A bound claim that shall grow and does not."""
+    """Explains a bound claim that requests more storage than it has."""
     asked = Quantity.parse(((claim["spec"].get("resources") or {}).get("requests") or {}).get("storage", 0))
     has = (claim["status"].get("capacity") or {}).get("storage")
     if has is None or asked <= Quantity.parse(has):

@@ -75,7 +75,7 @@ def why_workload(kind: Kind, obj: Object) -> Search[Reason | None]:
 
 
 def _awaited(kind: Kind, obj: Object, pods: Sequence[Object]) -> Search[Reason | None]:
-    """Workloads that start a pod only when its predecessor is gone."""
+    """Explains a workload that cannot start a new pod until a terminating pod is gone."""
     recreates = (obj["spec"].get("strategy") or {}).get("type") == "Recreate"
     ending = next((pod for pod in pods if pod["metadata"].get("deletionTimestamp")), None)
     if ending is None or not (recreates or kind in (STATEFULSETS, DAEMONSETS)):
@@ -165,7 +165,7 @@ def _unfinished(kind: Kind, obj: Object, wanted: int, updated: int) -> Search[Re
 
 
 def worst(pods: Sequence[Object]) -> Search[Reason | None]:
-    """The reason of the newest pod that has one: an older template's pods say less about the present."""
+    """Explains the newest unready pod that has a problem. Older pods may come from an outdated template."""
     troubled = [pod for pod in pods if not is_true(pod, "Ready") and not pod["metadata"].get("deletionTimestamp")]
     troubled.sort(key=lambda pod: str(pod["metadata"].get("creationTimestamp")), reverse=True)
     for pod in troubled[:EXAMINED_PODS]:

@@ -1,4 +1,4 @@
-"""The functions of every template: Go's own, and those of Sprig that need neither a clock nor chance."""
+"""The functions of every template: Go's own, and those of Sprig that need neither a clock nor random numbers."""
 
 from __future__ import annotations
 

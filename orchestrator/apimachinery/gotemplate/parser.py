@@ -15,7 +15,7 @@ from orchestrator.apimachinery.gotemplate.values import field as entry
 from orchestrator.apimachinery.gotemplate.values import text, truth
 
 MAX_DEPTH = 100
-"""Templates that call each other, and nested blocks and parentheses."""
+"""Maximum depth of template calls, and of nested blocks and parentheses."""
 
 
 class Scope:
@@ -86,7 +86,7 @@ class Action:
 
 @dataclass(slots=True)
 class Parser:
-    """``templates`` has those that the text defines."""
+    """Parses one text, and collects the named templates that it defines in ``templates``."""
 
     source: Iterator[Piece]
     functions: Functions
@@ -262,7 +262,7 @@ class Parser:
         return found
 
     def command(self, action: Action, last: Value | None) -> Value:
-        """An operand, or a function with its arguments, of which ``last`` comes last."""
+        """Parses an operand or a function call. ``last``, the value piped in, becomes the call's last argument."""
         first = action.peek()
         if first is None or first.kind != "word" or first.text in CONSTANTS:
             value = self.operand(action)

@@ -1,4 +1,4 @@
-"""What Go makes of values: truth, text, order and length."""
+"""Go's rules for template values: which are true, how they print and compare, and their length."""
 
 from __future__ import annotations
 

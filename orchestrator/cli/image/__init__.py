@@ -70,7 +70,7 @@ def short(identity: str) -> str:
 
 
 def remove(stores: list[Store], names: list[str]) -> int:
-    """An image that only some nodes have is removed there."""
+    """Remove each image from the nodes that have it. Raises ``CommandError`` if no node does."""
     for name in names:
         holders = [store for store in stores if store.has(name)]
         if not holders:
@@ -113,7 +113,7 @@ def load(stores: list[Store], word: str, name: str) -> None:
 
 
 def hint(name: str) -> str:
-    """Kubernetes pulls such an image even if the node has it."""
+    """A hint for an image with the tag ``latest`` or no tag, which Kubernetes pulls even if the node has it."""
     path = name.rpartition("/")[2]
     if name.startswith("sha256:") or not (path.endswith(":latest") or ":" not in path):
         return ""

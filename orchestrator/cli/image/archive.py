@@ -21,7 +21,7 @@ Object = dict[str, Any]
 MANIFEST, INDEX, OLD_NAMES = "manifest.json", "index.json", "repositories"
 FULL_NAME, REFERENCE = "io.containerd.image.name", "org.opencontainers.image.ref.name"
 MAX_SHOWN = 3
-"""Files of an unknown archive that its error names."""
+"""Maximum number of file names in the error message about an archive of unknown format."""
 
 
 class Files(Protocol):
@@ -54,7 +54,7 @@ def prepared(path: Path, title: str, name: str, architecture: str) -> Iterator[P
 
 @contextmanager
 def _converted(files: Files, title: str, name: str, architecture: str) -> Iterator[Path | None]:
-    """None if the files are an archive that can stay as it is."""
+    """Yields the path of a temporary, converted archive; None if the files need no conversion."""
     try:
         wanted = manifest(files, name, architecture)
     except (KeyError, ValueError, TypeError, tarfile.TarError, EOFError, OSError) as error:

@@ -14,7 +14,7 @@ from orchestrator.cli.terminal import CommandError
 from orchestrator.client.node_images import Image, Images
 
 MAX_LISTED = 3
-"""Nodes whose names are listed; of more, only the number is."""
+"""Maximum number of nodes that a message lists by name. For more nodes it shows only their number."""
 REGISTRIES = ("docker.io/library/", "docker.io/")
 
 

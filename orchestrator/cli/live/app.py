@@ -22,7 +22,7 @@ from orchestrator.cli.terminal import CommandError
 
 PERIOD_SECONDS = 2.0
 FIRST_LINES = 200
-"""Lines of a log that are shown from before."""
+"""The number of existing lines that are shown when a log is opened."""
 MAX_LINES = 10_000
 
 
@@ -161,7 +161,7 @@ class LogScreen(Screen[None]):
         yield Footer()
 
     def on_mount(self) -> None:
-        # A thread of its own: one that waits for a silent log must not keep the program from ending.
+        # A daemon thread, so that waiting for a silent log does not keep the program from ending.
         threading.Thread(target=self._follow, daemon=True).start()
 
     def _follow(self) -> None:

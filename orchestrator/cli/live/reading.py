@@ -13,7 +13,7 @@ from orchestrator.cli.status_view import branches, counted, summary
 
 Object = dict[str, Any]
 MOST_ROWS = 500
-"""Rows that are asked for and shown of each kind. A namespace or a filter finds the others."""
+"""Maximum number of rows that are requested and shown for each kind."""
 PODS, NODES, ACTORS = "Pods", "Nodes", "Actors"
 
 

@@ -62,7 +62,7 @@ class Connection:
         self.warnings: list[str] = []
         """Texts of the ``Warning`` headers received so far."""
         self.prefix = ""
-        """What precedes every path: that of an earlier moment (``remote.moments``)."""
+        """A prefix for request paths. ``remote.moments`` sets it to read the cluster as it was at an earlier time."""
         self._timeout = timeout_seconds
         self._kept: http.client.HTTPConnection | None = None
 

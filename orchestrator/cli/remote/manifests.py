@@ -82,7 +82,7 @@ def parse(source: str, text: str | bytes) -> list[Manifest]:
 
 
 def fault(text: str | bytes, error: TextError) -> str:
-    """Where and why a text is not valid: by the mark of the parser, which counts lines as people do."""
+    """The line number (from 1) and the reason of a YAML syntax error, as the end of an error message."""
     try:
         for _ in yaml.parse(text, Loader=LOADER):
             pass

@@ -36,7 +36,7 @@ def server_form(text: str, now: datetime) -> str:
 
 
 def enter(connection: Connection, at: str) -> float:
-    """From now on ``connection`` reads what was at this moment. Returns its time in Unix seconds."""
+    """Make ``connection`` read the cluster as it was at ``at``. Returns that moment in Unix seconds."""
     try:
         found = connection.get(PATH + quote(server_form(at, datetime.now().astimezone())))
     except ApiError as error:

@@ -37,7 +37,8 @@ class Program(NamedTuple):
         """Returns None if the command succeeds, else what it said."""
         query = [*(("command", word) for word in command), ("container", self.container), ("stdout", "true")]
         query += [("stderr", "true"), *([("stdin", "true")] if source is not None else [])]
-        said = BytesIO()  # of both streams where no file wants the output: engines write to both why a command failed
+        # Collects stderr, and stdout too if there is no sink: container engines report failures on either.
+        said = BytesIO()
         code = asyncio.run(stream(self.session, self.path, query, source, sink or said, said))
         return (
             None if code == 0 else said.getvalue().decode(errors="replace").strip() or f"{command[0]} ended with {code}"
@@ -71,7 +72,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def remote(text: str) -> Remote | None:
-    """None: a path of this machine. One with a colon begins with ``./`` or ``/``."""
+    """Parses ``POD:PATH``; None for a local path. A local path with a colon must begin with ``./`` or ``/``."""
     head, colon, path = text.partition(":")
     if not colon or head.startswith((".", "/")):
         return None
@@ -113,6 +114,6 @@ def download(program: Program, source: str, target: Path, archive: IO[bytes]) ->
 
 
 def renamed(member: tarfile.TarInfo, before: str, after: str) -> tarfile.TarInfo:
-    """The entry with another first directory; so is the target of a hard link."""
+    """The tar entry with the prefix ``before`` replaced by ``after``, in its name and in a hard link's target."""
     linked = after + member.linkname.removeprefix(before) if member.islnk() else member.linkname
     return member.replace(name=after + member.name.removeprefix(before), linkname=linked, deep=False)

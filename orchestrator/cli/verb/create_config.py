@@ -59,7 +59,7 @@ def data(options: argparse.Namespace) -> dict[str, bytes]:
 
 
 def variables(path: Path) -> Iterator[tuple[str, str]]:
-    """The variables of an environment file, as kubectl reads it: one without ``=`` has the value it has here."""
+    """Reads an environment file as kubectl does: a name without ``=`` gets its value from this process."""
     try:
         text = contents(path).decode("utf-8-sig")
     except UnicodeDecodeError as error:

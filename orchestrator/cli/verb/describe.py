@@ -64,7 +64,8 @@ def described(session: Session, resource: Resource, obj: Object, options: argpar
 def events_of(session: Session, obj: Object) -> list[Object]:
     metadata = obj["metadata"]
     uid = metadata["uid"] if obj.get("kind") != "Node" else metadata["name"]
-    uid = (metadata.get("annotations") or {}).get("kubernetes.io/config.mirror", uid)  # that of the static pod
+    # The events of a mirror pod have the uid of its static pod.
+    uid = (metadata.get("annotations") or {}).get("kubernetes.io/config.mirror", uid)
     fields = f"involvedObject.name={metadata['name']}"
     try:
         found = session.list(session.find("events"), metadata.get("namespace", ""), fields=fields)

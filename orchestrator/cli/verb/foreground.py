@@ -16,7 +16,7 @@ from orchestrator.cli.verb.exec import converse
 Object = dict[str, Any]
 ENDED = ("Succeeded", "Failed")
 END_SECONDS = 60.0
-"""How long the status may take to say how a program ended that is known to have ended."""
+"""How long to wait, after the program has ended, for the pod's status to report the exit code."""
 
 
 def accompany(session: Session, pod: Object, *, stdin: bool, tty: bool, seconds: float) -> int:
@@ -74,9 +74,9 @@ def reached(session: Session, pod: Object, check: Callable[[Object], bool], seco
 
 
 def copy_log(session: Session, pod: Object, *, follow: bool, skip: int = 0) -> int:
-    """Print what the program has written but for the first ``skip`` bytes, with ``follow`` until it ends.
+    """Print the container's log except for its first ``skip`` bytes; with ``follow``, until the program ends.
 
-    Returns how many bytes it has written.
+    Returns the size of the log in bytes, including the skipped ones.
     """
     size = 0
     path = session.find("pods").path(pod["metadata"]["namespace"], pod["metadata"]["name"], "log")

@@ -56,7 +56,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def read(session: Session, resource: Resource, name: str, limit: int, *, status: bool = True) -> Object:
-    """The newest ``limit`` versions, the oldest first; without ``status`` not those where only the status changed."""
+    """The newest ``limit`` versions, oldest first. ``status=False`` omits versions that changed only the status."""
     path = resource.path(session.place(resource), name)
     versions: list[Object] = []
     before = 0
@@ -76,9 +76,9 @@ def read(session: Session, resource: Resource, name: str, limit: int, *, status:
 
 
 def lines(versions: list[Object], now: float, *, status: bool = False) -> Iterator[str]:
-    """Each version with the fields that it changed; of the oldest one there is nothing to compare with.
+    """Lines for each version and its changed fields. The oldest version has no predecessor, so it shows no fields.
 
-    Without ``status`` only changes of what the object should be, not of what it is.
+    Changes of the object's status are shown only if ``status`` is true.
     """
     before: Object | None = None
     for version in versions:

@@ -61,7 +61,7 @@ def read(path: str) -> Object:
 
 
 def free_names(prefix: str, taken: set[str], count: int) -> Iterator[str]:
-    """The first ``count`` names with a number that no node has."""
+    """The first ``count`` names of the form ``prefix-N`` that are not in ``taken``."""
     number = 0
     while count:
         number += 1

@@ -72,7 +72,7 @@ Change = Callable[[str, dict[str, str | None], argparse.Namespace], Object]
 def containers(
     template: Object, change: Change, changes: dict[str, str | None], title: str, options: argparse.Namespace
 ) -> Object:
-    """The part of a pod's spec that changes. Raises ``CommandError`` if that is nothing."""
+    """A patch for the containers in a pod's spec. Raises ``CommandError`` for an unknown container or no match."""
     found: Object = {}
     names = []
     for group in GROUPS:

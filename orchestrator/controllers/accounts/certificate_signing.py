@@ -27,17 +27,18 @@ PENDING_SECONDS = 86400.0
 """A request that nobody decides is deleted at this age."""
 
 PERMISSION_SECONDS = 60.0
-"""How often the permission to be approved is looked up again: it may come after the request."""
+"""Interval between checks of a requestor's permission for automatic approval, which may be granted later."""
 APPROVED = (("nodeclient", "Auto approving kubelet client certificate after SubjectAccessReview."),)
-"""The permissions by which a request for any kubelet is approved, with the message."""
+"""The subresources whose permission gets a request for any kubelet approved, each with the approval's message."""
 SELF_APPROVED = (
     ("selfnodeclient", "Auto approving self kubelet client certificate after SubjectAccessReview."),
     *APPROVED,
 )
-"""The same where a kubelet renews its own certificate."""
+"""Like ``APPROVED``, for a kubelet that renews its own certificate."""
 
 Sign = Callable[[Object, float], bytes | None]
-"""From the spec of a request and the time to a certificate (PEM); None: somebody else signs it. Raises ValueError."""
+"""Takes a request's spec and the time, and returns a certificate (PEM), or None if another signer is responsible.
+Raises ValueError."""
 
 
 def ends_at(request: View) -> float:

@@ -1,4 +1,4 @@
-"""Deletes what has served its time: bootstrap tokens that have expired, and old PodCertificateRequests."""
+"""Deletes expired bootstrap tokens and old PodCertificateRequests."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, 
 TOKEN_TYPE = "bootstrap.kubernetes.io/token"
 TOKEN_NAMESPACE = "kube-system"
 REQUEST_SECONDS = 900.0
-"""A kubelet has its certificate long before its request is this old."""
+"""A PodCertificateRequest is deleted at this age. The kubelet has fetched its certificate long before."""
 
 
 class Expiring(Controller):
@@ -50,7 +50,7 @@ class BootstrapTokens(Expiring, kind=SECRETS):
         text = (obj.rest.get("data") or {}).get("expiration")
         try:
             return parse_time(base64.b64decode(text).decode()) if text else None
-        except (ValueError, binascii.Error):  # nobody can use it, but somebody may still correct it
+        except (ValueError, binascii.Error):  # the token is unusable, but a user may still correct its expiration
             return None
 
 

@@ -50,7 +50,8 @@ class ResourceQuotas(Controller, kind=RESOURCEQUOTAS):
         super().__init__(*args, **options)
         self._kinds = {kind.label: kind for kind in COUNTABLE}
         self._charged: dict[str, tuple[int, float]] = {}
-        """By key: the quota's last revision, and the monotonic time to update the caches at; 0 once they are."""
+        """For each quota's key: its last revision, and the monotonic time at which to bring the caches up to date (0:
+        already done)."""
 
     def watches(self) -> list[Watched]:
         counted = [Watched(kind, KeysUnless(self._no_quotas, self._gone_keys)) for kind in COUNTABLE]

@@ -21,7 +21,7 @@ HOME = "kube-system"
 
 
 def bundle_name(certificate: str) -> str:
-    """A name for each content, so that a new authority gets a new bundle."""
+    """The bundle's name. It contains a hash of the certificate, so that a new authority gets a new bundle."""
     digest = hashlib.sha256(certificate.encode()).digest()[:DIGEST_BYTES].hex()
     return f"{SIGNER.replace('/', ':')}:{digest}"
 

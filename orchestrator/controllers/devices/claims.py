@@ -24,9 +24,9 @@ from orchestrator.controllers.machinery.pods import pod
 from orchestrator.controllers.machinery.reconciler import revision_of
 
 POD, CLAIM, TEMPLATE = "pod", "claim", "template"
-"""A key is one of these, a space, and ``namespace/name``."""
+"""The prefixes of queue keys. A key has the form ``<prefix> <namespace>/<name>``."""
 NAMED = "resourceClaims"
-"""Index of pods: the keys of their claims and templates. It is added when the first of these exists."""
+"""Index of pods: the keys of their claims and templates. It is built when a claim or template is first reconciled."""
 MAX_PREFIX = 57
 """Leaves room for the random suffix in a name of 63 characters."""
 

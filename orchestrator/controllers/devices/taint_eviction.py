@@ -53,7 +53,7 @@ def due(taint: Object, result: Object) -> float | None:
 
 
 class DeviceTaintEviction(Controller, kind=RESOURCECLAIMS):
-    """A key is that of a claim, with a slash, or the name of a rule."""
+    """A queue key is either a claim's ``namespace/name`` or the name of a DeviceTaintRule."""
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)

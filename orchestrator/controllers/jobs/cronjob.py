@@ -38,7 +38,7 @@ class _Memory(msgspec.Struct):
     """When the controller noticed a change of the schedule."""
     reported: frozenset[Event] = frozenset()
     revision: int = 0
-    """That of the CronJob after the last reconcile; 0 if that left something to do."""
+    """The CronJob's revision after the last reconcile; 0 if that reconcile left work to do."""
     jobs: dict[str, tuple[object, ...]] = {}
     """The Jobs after the last reconcile, by uid. While neither they nor the CronJob change, there is nothing to do
     until ``due``."""

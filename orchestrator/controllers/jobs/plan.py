@@ -145,7 +145,10 @@ def _missing_indexes(snapshot: Snapshot, count: int, made: Plan) -> list[Missing
 
 
 def _releasable(snapshot: Snapshot, made: Plan) -> list[View]:
-    """Counted pods, except the last failed one of each index until a new pod has its failure count."""
+    """The counted pods whose finalizer may be removed.
+
+    With a back-off limit per index, the last failed pod of an index stays until a new pod carries its failure count.
+    """
     if snapshot.wanted.index_limit is None or made.end is not None:
         return snapshot.done.release
     closed = snapshot.done.completed | snapshot.done.failed_indexes | {index_of(view) for view in snapshot.live}

@@ -42,7 +42,7 @@ class Freshness:
             expected[label] = max(revision, expected.get(label, 0))
 
     def lost_answer(self, key: str) -> None:
-        """A write of ``key`` failed without an answer: its next reconcile waits for all that the server has by then."""
+        """A write of ``key`` got no answer: its next reconcile waits until the caches catch up with the server."""
         self._unanswered.add(key)
 
     async def reached(self, key: str) -> bool:

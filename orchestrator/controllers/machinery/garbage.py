@@ -90,7 +90,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
     """A key is ``<label of the kind> <namespace/name>``, so that all kinds share one queue."""
 
     workers: ClassVar[int] = MAX_BATCH_REQUESTS
-    """So many concurrent deletes fill a batch, and kubelets learn of their deleted pods together."""
+    """Enough concurrent deletes to fill a batch, so that kubelets learn of their deleted pods together."""
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
@@ -115,7 +115,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         return Watched(kind, self._keys_of(kind), {BY_OWNER_UID: owner_uids})
 
     def _watched_definitions(self) -> Watched:
-        """They bring the collector other kinds, and have owners themselves, such as Gatekeeper's templates."""
+        """Watch CustomResourceDefinitions: they add kinds to collect, and may have owners (as with Gatekeeper)."""
         watched = self._watched(CUSTOMRESOURCEDEFINITIONS)
 
         def keys(old: View | None, new: View | None) -> Iterable[str]:
@@ -205,7 +205,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         return await self._execute(key, kind, view, await self._classify(kind, view))
 
     async def _follow_custom_kinds(self) -> Outcome:
-        """Watch new kinds, and those whose watched version is no longer served in another."""
+        """Watch new custom kinds. If the watched version of a kind is no longer served, switch to another version."""
         for definition in map(definition_of, self.cache(CUSTOMRESOURCEDEFINITIONS).list()):
             kind = definition.kind
             held = self._kinds.get(kind.label)
@@ -220,7 +220,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         return DONE
 
     def _namespaced_owner(self, view: View) -> Owner | None:
-        """The owner that a cluster-scoped object cannot have. Such an object is never collected."""
+        """The first namespaced owner of a cluster-scoped object. An object with such an owner is never collected."""
         for reference in view.meta.ownerReferences:
             kind = self._by_name.get((reference.apiVersion.rpartition("/")[0], reference.kind))
             if kind is not None and kind.namespaced:

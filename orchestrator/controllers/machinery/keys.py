@@ -27,8 +27,10 @@ def own_keys(old: View | None, new: View | None) -> Iterable[str]:
 
 
 def owner_keys(kind: Kind, reads: Callable[[View], object] | None = None) -> Keys:
-    """The keys of the object's controllers before and after the change, as far as they are of ``kind``. ``reads`` is
-    that of ``OwnerKeys``."""
+    """Maps a change to the keys of the object's controllers of ``kind``, before and after the change.
+
+    ``reads`` is passed on to ``OwnerKeys``.
+    """
 
     def keys(old: View | None, new: View | None) -> Iterable[str]:
         found = [owner_key(view, kind) for view in (new, old) if view is not None]

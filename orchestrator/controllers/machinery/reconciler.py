@@ -30,9 +30,9 @@ from orchestrator.controllers.machinery.keys import Watched
 from orchestrator.controllers.machinery.outcome import Outcome, retry
 
 MAX_PACED = 4096
-"""With more keys than this in the record of last reconciles, those whose pace has passed are removed from it."""
+"""When ``_last_run`` has more keys than this, entries older than ``pace_seconds`` are removed."""
 SHORT_DELAY_SECONDS = 1.0
-"""A requeue after less than this postpones the same work: its trace keeps the causes."""
+"""A requeue with a shorter delay counts as the same work, postponed, so its trace keeps the original causes."""
 MAX_QUIET_FAILURES = 3
 """More failures of one key in a row are logged."""
 

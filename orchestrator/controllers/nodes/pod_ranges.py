@@ -82,7 +82,10 @@ class PodRanges(Controller, kind=NODES):
 
 
 def _is_untold(node: View) -> bool:
-    """Whether a node of the API server's machine has not named its networks yet, which it does when others join."""
+    """Whether a ready node on the API server's machine has yet to publish the networks that the machine uses.
+
+    It publishes them in an annotation when other machines join.
+    """
     status = node.status
     simulated = str((status.get("nodeInfo") or {}).get("containerRuntimeVersion")).startswith("simulated:")
     ready = any(one["type"] == "Ready" and one["status"] == "True" for one in status.get("conditions") or ())

@@ -74,7 +74,7 @@ def plan(endpoints: View | None, slices: Sequence[View]) -> Plan:
 
 
 def _take_equal(view: View, wanted: list[Object]) -> bool:
-    """Whether the slice is one of the wanted ones, which is removed from them."""
+    """If the slice equals an entry of ``wanted``, remove that entry and return True."""
     for position, made in enumerate(wanted):
         metadata = made["metadata"]
         if (

@@ -14,7 +14,7 @@ from orchestrator.controllers.machinery.keys import Watched
 from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, retry
 
 LABELS = {"ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io"}
-"""Tells them from those that other programs create."""
+"""Distinguishes the IPAddresses of this controller from those that other programs create."""
 FAMILY = "ipaddress.kubernetes.io/ip-family"
 BY_SERVICE = "service"
 

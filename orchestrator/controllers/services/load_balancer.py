@@ -1,11 +1,11 @@
 """Gives Services of type LoadBalancer an address.
 
-It is one of ``pool``, at which other machines of the network reach the Service. Without a pool it is the cluster
-address, which programs on this machine and pods reach: two Services may both use port 80, and the address survives
-restarts. A Service with a ``loadBalancerClass`` belongs to another controller.
+The address comes from ``pool``, and other machines of the network reach the Service at it. Without a pool it is the
+cluster address, which programs on this machine and pods reach: two Services may both use port 80, and the address
+survives restarts. A Service with a ``loadBalancerClass`` belongs to another controller.
 
-Without privileges the address can be one of 127.0.0.0/8, at which the lowest ports are reserved for root. Others
-replace them, and the status lists all ports in the order of the spec.
+Without privileges the address can be in 127.0.0.0/8, where the lowest ports are reserved for root. Higher ports then
+replace the reserved ones, and the status lists all ports in the order of the spec.
 """
 
 from __future__ import annotations
@@ -136,5 +136,5 @@ def _ingress(view: View) -> Iterable[Object]:
 
 
 def _is_plain(address: IPv4Address) -> bool:
-    """Some devices take addresses that end with 0 or 255 for those of a whole network."""
+    """False for an address that ends in 0 or 255, which some devices mistake for a network or broadcast address."""
     return int(address) & 0xFF not in (0, 0xFF)

@@ -54,7 +54,7 @@ class ServiceRanges(Controller, kind=SERVICECIDRS):
         return [view.key for view in self.cache(SERVICECIDRS).list() if view.deleting]
 
     def _range_keys(self, old: View | None, new: View | None) -> Iterable[str]:
-        """The range itself; where one is added or removed, also the deleted ones, which may have waited for it."""
+        """The changed range. If it was added or removed, also all ranges being deleted, which may now be free to go."""
         view = new or old
         assert view is not None
         return (view.key,) if old is not None and new is not None else dict.fromkeys((view.key, *self._deleted()))

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 class Claims:
-    """Once a Stage has selected a pod, its kubelet lets it go for good."""
+    """Once a Stage has selected a pod, the kubelet permanently stops managing that pod."""
 
     def __init__(self) -> None:
         self.pods: Lifecycle | None = None

@@ -50,7 +50,10 @@ def expressions(stage: Stage) -> list[Expression]:
 
 
 def weighted(stages: Sequence[tuple[Stage, int | None]], random: Random) -> Stage:
-    """A random Stage. Weight None: that of the object is no number, and the Stage gives way to others."""
+    """Chooses a Stage at random, by weight.
+
+    A weight is None if the value in the object is not a number. Such a Stage is chosen only if all weights are None.
+    """
     known = [(stage, weight) for stage, weight in stages if weight is not None]
     if not known:
         return random.choice(stages)[0]
@@ -107,7 +110,7 @@ def _delay(stage: Stage, found: Found, random: Random, now: float) -> float:
 
 
 def _seconds(amount: Amount, found: Found, now: float) -> float | None:
-    """A duration, or the time until a moment, which the object names."""
+    """The seconds that ``amount`` reads from the object (a duration, or the time until a timestamp), or its default."""
     values = found[amount.source] if amount.source else None
     if not values or not isinstance(values[0], str):
         return amount.value

@@ -30,11 +30,11 @@ STAGES = Kind("kwok.x-k8s.io", "v1alpha1", "stages", "Stage", namespaced=False)
 ALL = "*"
 """The key of all Stages together."""
 GONE = ("NotFound", "Conflict")
-"""Refusals after which the next change of the object decides."""
+"""Error reasons that are not retried: the next change of the object triggers a new choice of Stage."""
 
 
 class Due(NamedTuple):
-    """The Stage that an object passes at ``moment`` if it still has this revision."""
+    """The Stage to apply to an object at ``moment``, if the object still has this revision."""
 
     revision: int
     stage: Stage

@@ -32,7 +32,7 @@ def check(expression: Expression) -> None:
 
 class Queries:
     def __init__(self, expressions: set[Expression]) -> None:
-        """All of them have passed ``check``."""
+        """All ``expressions`` must have passed ``check``."""
         self._jq = [one for one in expressions if one.language == "jq"]
         self._cel: dict[Expression, Program] = {
             one: compile_program(one.text, Environment({"self": DYN})) for one in expressions if one.language == "cel"

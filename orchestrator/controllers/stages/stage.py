@@ -33,7 +33,7 @@ class Requirement(msgspec.Struct, frozen=True):
 
 
 class Amount(msgspec.Struct, frozen=True):
-    """A fixed value, and the expression that may find another in the object."""
+    """A default ``value``, and an optional expression that reads an overriding value from the object."""
 
     value: float | None = None
     source: Expression | None = None
@@ -52,7 +52,7 @@ class Finalizers(msgspec.Struct, frozen=True):
 
 
 class Change(msgspec.Struct, frozen=True):
-    """A patch of the object; ``applies``: of the object that the template describes."""
+    """A patch of the selected object or, with ``applies``, of the object that the template describes."""
 
     template: Template
     type: str = "strategic"

@@ -38,7 +38,8 @@ OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 ONE_NODE = frozenset(("ReadWriteOnce", "ReadWriteOncePod"))
 
 PREFIX = "csi-"
-"""Begins the names of VolumeAttachments made here. Others of a volume that does not exist are left to their creator."""
+"""The name prefix of this controller's VolumeAttachments. If a volume does not exist, its attachments without the
+prefix are left to their creator."""
 
 ATTACHED = "persistentVolumeName"
 """Index of VolumeAttachments: their volume."""
@@ -169,7 +170,7 @@ class VolumeAttachments(Controller, kind=PERSISTENTVOLUMES):
         return retry(problems[0]) if problems else DONE
 
     def _attaches(self, volume: View) -> bool:
-        """A driver without a CSIDriver attaches its volumes."""
+        """Whether the volume's driver requires attachment. A driver without a CSIDriver object does."""
         driver = self.cache(CSIDRIVERS).get_key(volume.spec["csi"]["driver"])
         return driver is None or bool(driver.spec.get("attachRequired", True))
 

@@ -14,7 +14,7 @@ from orchestrator.client.cache import index_of_spec
 from orchestrator.client.view import View
 
 MAX_RESTS = 2048
-"""Number of pod specs for which it is cached whether they mention claims."""
+"""Size of the cache that records whether an encoded pod spec mentions claims."""
 
 CONSUMED = "claims"
 """Index of pods: the keys of the claims that they use."""

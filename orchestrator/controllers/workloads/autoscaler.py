@@ -60,7 +60,7 @@ SHARED_SECONDS = 1.0
 NO_READINGS: Readings = {}
 BY_TARGET = "scale-target"
 STEADY_ROUND = ""
-"""The key of the work that compares the inputs of all steady autoscalers. No object has it."""
+"""A special queue key that triggers the comparison of the inputs of all ``Steady`` autoscalers."""
 
 READY = "ReadyForNewScale"
 ABLE, ACTIVE, LIMITED = "AbleToScale", "ScalingActive", "ScalingLimited"
@@ -90,8 +90,10 @@ class Plan(msgspec.Struct, frozen=True):
     conditions: Sequence[tuple[str, bool, str, str]]
 
     def stays(self, current: int) -> bool:
-        """Whether the same metrics keep the scale at ``current`` for good, however the history of the autoscaler
-        changes: it is what they ask for, or the nearest bound."""
+        """Whether unchanged metrics keep the scale at ``current``, whatever the autoscaler's history.
+
+        They do if ``current`` is the recommendation, or the minimum or maximum that limits the recommendation.
+        """
         if self.recommended is None or self.replicas != current or self.conditions[0][2] != READY:
             return False
         return self.recommended == current or self.conditions[-1][2] in (TOO_MANY, TOO_FEW)
@@ -180,8 +182,10 @@ def _share(text: Any) -> float:
 
 
 class Steady(msgspec.Struct, frozen=True, eq=False):
-    """An evaluation that kept the scale and the status. Another one with the same inputs does too, whatever the history
-    and the time."""
+    """The inputs of an evaluation that changed neither the scale nor the status.
+
+    A later evaluation with the same inputs changes nothing either, whatever the history and the time.
+    """
 
     autoscaler: View
     kind: Kind

@@ -43,7 +43,7 @@ class History(msgspec.Struct):
     changes: list[Moment] = []
 
     def record(self, now: float, replicas: int) -> None:
-        """A repeated recommendation replaces the previous one: each window with the older also has the newer."""
+        """Add a recommendation. It replaces an equal previous one: any window that has the older has the newer too."""
         if self.recommendations and self.recommendations[-1].replicas == replicas:
             self.recommendations.pop()
         self.recommendations.append(Moment(now, replicas))

@@ -30,7 +30,7 @@ from orchestrator.controllers.workloads.autoscaler_target import Target, kind_of
 
 CUSTOM, EXTERNAL = "custom.metrics.k8s.io", "external.metrics.k8s.io"
 CUSTOM_VERSIONS = ("v1beta2", "v1beta1")
-"""The preferred one first."""
+"""The versions of ``custom.metrics.k8s.io``, in order of preference."""
 SOURCES = {"Pods": "pods", "Object": "object", "External": "external"}
 """The field of each metric type."""
 MAX_REPLICAS = 2**31 - 1

@@ -136,7 +136,7 @@ class Deployments(Controller, kind=DEPLOYMENTS):
         self.event(self.kind, deployment, "ScalingReplicaSet", text)
 
     async def _resolve_collision(self, key: str, deployment: View, made: Object) -> Outcome:
-        """A ReplicaSet has that name: ours, not cached yet, or one whose other template has the same hash."""
+        """Handle a ReplicaSet name that is taken: by our own ReplicaSet, not cached yet, or by a hash collision."""
         live = await self.client.get(REPLICASETS, made["metadata"]["name"], deployment.namespace)
         owners = live["metadata"].get("ownerReferences", [])
         ours = any(owner["uid"] == deployment.uid and owner.get("controller") for owner in owners)

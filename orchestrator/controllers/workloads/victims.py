@@ -46,7 +46,7 @@ def _order(view: View, ranks: Mapping[str, int], age: Callable[[float], int]) ->
 
 
 def _name(view: View) -> str:
-    """As random as the uid, by which kube-controller-manager orders, and the same in a copy of the cluster."""
+    """The tie-breaker. kube-controller-manager uses the uid; the name is as random, and survives a cluster's fork."""
     return view.meta.name
 
 

@@ -1,4 +1,4 @@
-"""The engine's part for claims: pods that have a node and wait for their claims, and claims to release."""
+"""The engine's handling of ResourceClaims: pods that have a node and wait for their claims, and claims to release."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ DEALLOCATED = "deallocation of ResourceClaim completed"
 class _Binding:
     work: ClaimWork
     deadline: float
-    """For the binding conditions of its devices."""
+    """The time by which the binding conditions of the pod's devices must hold."""
     written: bool = False
     error: str = ""
 
@@ -39,7 +39,7 @@ class ClaimBindings:
         self.devices = snapshot.devices = Devices()
 
     def take(self, kind: Kind, key: str, obj: Object | None) -> Event:
-        """Takes a changed claim, class, taint rule or slice. Returns the event for unschedulable pods."""
+        """Records a changed claim, class, taint rule or slice. Returns the event that may wake unschedulable pods."""
         inventory, spec = self.devices.inventory, None if obj is None else obj.get("spec") or {}
         if kind == RESOURCECLAIMS:
             freed = self.devices.set_claim(key, obj)
@@ -90,7 +90,7 @@ class ClaimBindings:
         return True
 
     def written(self, work: ClaimWork, error: str) -> None:
-        """The writes have ended, and the claims that this object knows show whatever they did."""
+        """Records that the writes of ``work`` have ended. The known claims must already include their effects."""
         self.devices.forget(work.plan)
         binding = self._bindings.get(work.assignment.uid)
         if binding is not None and binding.work is work:

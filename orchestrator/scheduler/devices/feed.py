@@ -1,4 +1,4 @@
-"""The actor's part for claims: feeds the engine from the caches of claims and devices, and starts the writes."""
+"""The actor's handling of ResourceClaims: feeds the engine from the caches of claims and devices, and starts writes."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ KINDS = (DEVICECLASSES, DEVICETAINTRULES, RESOURCESLICES, RESOURCECLAIMS)
 TAKE_OVER_SECONDS = 1.0
 POLL_SECONDS = 0.005
 POLL_MAX_SECONDS = 1.0
-"""The delay between two looks at a cache that is catching up doubles from the first to the second."""
+"""The delay between polls of a cache that is catching up doubles from ``POLL_SECONDS`` up to this limit."""
 
 
 class DeviceFeed:
@@ -70,7 +70,7 @@ class DeviceFeed:
             delay = min(2 * delay, POLL_MAX_SECONDS)
 
     def _read_all(self) -> None:
-        """The notifications for what the caches have may still be in the mailbox."""
+        """Marks every cached object as changed, because its notification may still be in the mailbox."""
         for kind, cache in self._caches.items():
             self.changed[kind.label].update(dict.fromkeys(cache.keys()))
         self._wake()

@@ -15,7 +15,7 @@ from orchestrator.scheduler.node_selector import NodeTerm, matches_labels, node_
 from orchestrator.scheduler.terms import Labels
 
 IMPLICIT_RESOURCE = "deviceclass.resource.kubernetes.io/"
-"""Followed by its name, the extended resource that every DeviceClass provides."""
+"""Every DeviceClass provides an extended resource whose name is this prefix plus the name of the class."""
 MAX_ANSWERS = 64
 """Results of selectors that one device keeps."""
 ANY_NODE = ""
@@ -54,7 +54,7 @@ class Device:
     spec: Object
     reach: Reach
     taints: tuple[Object, ...]
-    """Its own and those of rules, as far as they prevent an allocation."""
+    """The NoSchedule and NoExecute taints of the device, including those from DeviceTaintRules."""
     counters: Counters
     shared: bool
     """``allowMultipleAllocations``"""

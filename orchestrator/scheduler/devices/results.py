@@ -42,7 +42,7 @@ def _result(pick: Pick, ids: Random) -> Object:
 
 
 def _configuration(claim: Claim, chosen: Sequence[Option], classes: Mapping[str, Object]) -> list[Object]:
-    """That of the classes, then that of the claim. ``requests`` is left out where it would name all."""
+    """The configuration of the DeviceClasses, then of the claim. An entry for all requests omits ``requests``."""
     found: list[Object] = []
     for name in dict.fromkeys(option.device_class for option in chosen):
         users = [option.name for option in chosen if option.device_class == name]

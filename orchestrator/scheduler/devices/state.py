@@ -141,7 +141,7 @@ class Devices:
         return shape.device_claims is not None or any(name in self.inventory.extended for name in shape.requests)
 
     def refusal(self, shape: Shape) -> str:
-        """Why the claims of the pod cannot be used on any node; "" if they can. Only then may the rest be asked."""
+        """Why the pod's claims cannot be used on any node; "" if they can. Call this before the other queries."""
         if self.paused:
             return PAUSED
         wanted = shape.device_claims
@@ -224,7 +224,7 @@ class Devices:
         try:
             picks = Search(claims, offer, self.inventory.classes, self._usage).run(steps)
         except AllocationError as error:
-            return Verdict(f"{FAILED}{error}")  # not kept: it names the claim
+            return Verdict(f"{FAILED}{error}")  # not cached, because the message names the claim
         except TooLong:
             verdict = Verdict(TIMED_OUT)
         else:
@@ -242,7 +242,7 @@ class Devices:
         return any(len(options) > 1 for claim in self._claims(shape) for options in claim.requests)
 
     def scores(self, shape: Shape, nodes: Iterable[NodeFacts | None]) -> Iterator[int]:
-        """The earlier the chosen entries of ``firstAvailable``, the higher."""
+        """A score for each node: higher if earlier entries of ``firstAvailable`` are chosen there."""
         own = self._unallocated(shape)
         fixed = sum(
             _preference(claim, {result["request"] for result in results(self._allocation(claim))})
@@ -255,7 +255,7 @@ class Devices:
             )
 
     def plan(self, shape: Shape, pod: str, node: NodeFacts, ids: Random) -> ClaimPlan:
-        """For a node that has passed the filter."""
+        """The allocations to write for the pod on ``node``, which must have passed the filter."""
         (verdict,) = self.verdicts(shape, [node])
         assert not verdict.reason, "the node has passed the filter, and nothing has changed since"
         extended, served = self._extended(shape, node)

@@ -16,7 +16,7 @@ class Usage:
     def __init__(self) -> None:
         self.exclusive: Counter[DeviceId] = Counter()
         self.versions: dict[PoolId, int] = {}
-        """Of each pool with allocations: a number that changes with them."""
+        """For each pool with allocations, a number that changes whenever its allocations do."""
         self._shares: dict[DeviceId, dict[str, list[Object]]] = {}
         """The results that name a shared device, by share ID."""
         self._in_pool: Counter[PoolId] = Counter()
@@ -67,5 +67,5 @@ class Usage:
 
 
 def _counted(allocation: Object | None) -> list[Object]:
-    """Admin access takes a device from nobody."""
+    """The results that occupy a device. A result with admin access does not."""
     return [result for result in results(allocation) if not result.get("adminAccess")]

@@ -67,7 +67,9 @@ class ClaimWriter:
         return ""
 
     async def take_over(self) -> int:
-        """Makes sure that no allocation of an earlier scheduler is still on its way. Returns a revision that has all.
+        """Makes sure that no allocation of an earlier scheduler is still in flight.
+
+        Returns a revision that includes all of that scheduler's allocations.
 
         The finalizer is stored before an allocation is sent, and removing it makes that write fail with a conflict.
         """

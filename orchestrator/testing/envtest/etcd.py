@@ -17,7 +17,7 @@ from orchestrator.testing.envtest.plane import Plane
 
 
 def run(asked: Asked, line: socket.socket) -> None:
-    """Serve until the relay of the etcd is told to stop, or ``line`` ends."""
+    """Serve until the etcd's relay is told to stop, or the socket ``line`` is closed."""
     os.dup2(asked.output[0], sys.stdout.fileno())
     os.dup2(asked.output[1], sys.stderr.fileno())
     with asyncio.Runner(loop_factory=new_loop) as runner:

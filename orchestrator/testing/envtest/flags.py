@@ -19,7 +19,7 @@ READ = (
 )
 """The flags of kube-apiserver that are used here, besides those in ``apiserver.flags``."""
 MET = ("allow-privileged", "etcd-prefix", "etcd-servers", "service-account-key-file", "v")
-"""Flags that change nothing here."""
+"""Flags that have no effect here and are not reported as ignored."""
 DEFAULT_RANGE = "10.0.0.0/24"
 
 
@@ -32,7 +32,7 @@ class PlaneFlags:
     certificate: Path
     key: Path
     creates_keys: bool
-    """Whether both are created if they are missing: no flag names them."""
+    """Whether ``certificate`` and ``key`` are created if missing. True without ``--tls-cert-file``."""
     signing_key: Path | None
     client_ca: Path | None
     ignored: tuple[str, ...]

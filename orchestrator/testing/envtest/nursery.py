@@ -33,13 +33,13 @@ def nursery(folder: Path) -> Iterator[None]:
     try:
         yield
     finally:
-        os.killpg(child, signal.SIGKILL)  # the servers too: their state ends with them
+        os.killpg(child, signal.SIGKILL)  # also kills the servers, whose state is only in memory
         os.waitpid(child, 0)
         ours.close()
 
 
 def _live(folder: Path, line: socket.socket) -> None:
-    """``line`` ends when the parent does."""
+    """Fork a server for each relay that connects, until the socket ``line`` closes because the parent has ended."""
     os.setpgid(0, 0)  # a Ctrl-C in the terminal is for the command
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_DFL)
@@ -64,7 +64,7 @@ def _live(folder: Path, line: socket.socket) -> None:
 def _prepare() -> None:
     from orchestrator.testing.companion import log_errors_only
 
-    log_errors_only()  # first, because it spares an import
+    log_errors_only()  # first, because it keeps structlog from importing rich
     from orchestrator.testing.envtest.etcd import rehearse
 
     rehearse()

@@ -35,8 +35,8 @@ PARTS = ("customresourcedefinition", "apiservice-registration")
 
 
 REMOVAL_SECONDS = 0.02
-"""How long the watchers of a pod that is removed at once see its deletionTimestamp before. With etcd the removal is a
-second transaction. Operators use the time between the two."""
+"""The delay between setting a pod's deletionTimestamp and removing the pod, in an immediate deletion. With etcd the
+removal is a second transaction, and operators use the time between the two."""
 
 
 async def _wait_for_watchers(write: Write) -> None:
@@ -52,7 +52,7 @@ def _deletes_pods(operation: Operation, resource: Resource, subresource: str) ->
 
 
 class Plane(Cluster):
-    """``flags`` None: it has no port. The next one with the same ``memory`` finds all objects again."""
+    """Without ``flags`` it opens no port. A later ``Plane`` with the same ``memory`` finds all objects again."""
 
     plugins = (Plugin("PodRemoval", _wait_for_watchers, _deletes_pods, outside=True, concerns=_is_removed_next),)
 

@@ -32,7 +32,7 @@ HEALTHY = b'HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 17\r\n\r\n{"
 REQUEST_BYTES = 4096
 POLL_SECONDS = 0.01
 ETCD_POLLS = 1000
-"""An API server waits for its etcd for ten seconds."""
+"""How many times an API server polls for its etcd, which takes ten seconds in total."""
 
 
 def flag(arguments: list[str], name: str, default: str) -> str:

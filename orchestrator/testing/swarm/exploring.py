@@ -56,7 +56,7 @@ FAULTS = (
 )
 """Faults and effects that every long run must include. A fault that never took effect proves nothing."""
 MANY_SEEDS = 500
-"""After this many seeds even the rarest has occurred."""
+"""After this many seeds even the rarest entry of ``FAULTS`` should have occurred."""
 
 
 def missing(tally: Tally) -> list[str]:

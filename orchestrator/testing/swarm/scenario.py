@@ -31,7 +31,7 @@ SIEGE_SECONDS = 420.0
 """Duration of a scenario whose faults last: the pods of a silent node are evicted after 340 s."""
 SIEGE_SHARE = 0.12
 HEALS = 2
-"""The weight of ``Heal``, which long scenarios do without."""
+"""The weight of ``Heal`` among the drawn steps. Long scenarios never draw it."""
 MANY_SHARE = 0.2
 """The share of scenarios with three control planes, which cost several times as much."""
 NODE_CPU = "8"
@@ -74,8 +74,8 @@ class Replace(msgspec.Struct, frozen=True):
 
 
 class DeletePod(msgspec.Struct, frozen=True):
-    """Delete the pod at this share of the list. ``force``: without a grace period, except for pods of a StatefulSet,
-    whose names must be free before they are used again."""
+    """Delete the pod at position ``share`` (0 to 1) in the list of pods. ``force``: without a grace period, except for
+    pods of a StatefulSet, whose names must be free before they are used again."""
 
     share: float
     force: bool = False
@@ -89,21 +89,21 @@ class Write(msgspec.Struct, frozen=True):
 
 
 class KillInformer(msgspec.Struct, frozen=True):
-    """Kill the informer at this share of the list."""
+    """Kill the informer at position ``share`` (0 to 1) in the list of informers."""
 
     share: float
 
 
 class FailStarts(msgspec.Struct, frozen=True):
-    """Kill the informer or kubelet at this share of the list, and make its next ``times`` starts fail."""
+    """Kill the informer or kubelet at list position ``share`` (0 to 1), and make its next ``times`` starts fail."""
 
     share: float
     times: int
 
 
 class KillWriter(msgspec.Struct, frozen=True):
-    """Kill the writer at this share of the list after a write is applied and before it is answered. Its next instance
-    sees watch events ``lag`` seconds late."""
+    """Kill the writing actor at list position ``share`` (0 to 1) after a write is applied and before it is answered.
+    Its next instance sees watch events ``lag`` seconds late."""
 
     share: float
     lag: float = 0.0
@@ -116,14 +116,14 @@ class CompactAndCut(msgspec.Struct, frozen=True):
 
 
 class LoseMember(msgspec.Struct, frozen=True):
-    """Cut the power of the member at this share of the list, or of the ``leader``, which runs the controllers."""
+    """Cut the power of the member at list position ``share`` (0 to 1), or of the ``leader`` of the controllers."""
 
     share: float
     leader: bool
 
 
 class IsolateMember(msgspec.Struct, frozen=True):
-    """Disconnect such a member from the others."""
+    """Disconnect a member, chosen as for ``LoseMember``, from the other members."""
 
     share: float
     leader: bool

@@ -25,7 +25,7 @@ with an exhausted quota retries every 1,000 s, as in Kubernetes."""
 NOTICED_SECONDS = 60.0
 """After this time all late faults are detected; a silent node takes 40 s."""
 SILENCE_NOTICED_SECONDS = SILENCE_SECONDS + 15.0
-"""The same if a watch fell silent, because its informer notices only then what it has missed."""
+"""Replaces ``NOTICED_SECONDS`` if a watch was silenced: its informer detects that only after ``SILENCE_SECONDS``."""
 LOOK_SECONDS = 5.0
 QUIET_SECONDS = 40.0
 """A converged cluster writes only heartbeats for at least this long."""
