@@ -19,9 +19,10 @@ is missing."""
 
 
 class Addons(Actor):
-    """``waiting`` are asked at each new definition, and removed once they have returned something.
+    """Calls each factory in ``waiting`` when a custom kind is defined, and starts the actors that it returns.
 
-    A restarted instance gets the same list, because what was started goes on.
+    A factory that has returned actors is removed. A restarted instance gets the same list, because those actors keep
+    running.
     """
 
     def __init__(

@@ -115,7 +115,7 @@ class Cluster:
         )
         self.memory = MemoryLog() if self.config.data_dir is None else None
         self._names = dict.fromkeys(membership.node_names(self.config), "")
-        """The nodes of this process: see ``Fleet``."""
+        """The nodes of this process by name, each with the uid of its Node object if ``Fleet`` started it, else ""."""
         self._joined: set[str] = set()
         """The nodes of other machines."""
         self._ports: KubeletPorts | None = None
@@ -318,7 +318,7 @@ class Cluster:
         return [member_spec(lambda: Fleet(self.informers, self._names, self.begin_node, self.end_node), "fleet")]
 
     def _machines(self) -> list[ChildSpec]:
-        """Answers for the nodes of other machines, which can join a cluster with keys."""
+        """The actor that represents the nodes of other machines. They can join only a cluster that has a CA."""
         if self.pki is None or self.pki.authority is None:
             return []
         from orchestrator.composition.machines import Machines
@@ -354,7 +354,7 @@ class Cluster:
         await self.system.stop_actor(self.system.ref(f"nodes/{name}"))
 
     def _addons(self) -> list[ChildSpec]:
-        """Waits for definitions: of KWOK's Stages in a simulated cluster, of Gateway API in others."""
+        """The actor that waits for CRDs: KWOK's Stage in a simulated cluster, those of Gateway API otherwise."""
         if self.config.member:
             return []
         make: Make = self.components.gateways

@@ -158,7 +158,7 @@ class Components:
         return self._controller(part)
 
     async def _isolate(self, pod: Pod, addresses: tuple[str, ...]) -> None:
-        """Wait until the rules of policies know a pod. It starts all the same if that takes too long."""
+        """Wait until the NetworkPolicy rules cover a pod. After a timeout the pod starts anyway."""
         if pod.spec.host_network:
             return
         meta = pod.metadata
@@ -216,7 +216,7 @@ class Components:
         )
 
     async def replay(self, key: str, node: str, objects: Mapping[str, Sequence[Encoded]]) -> Object:
-        """Why the pod ``key`` got ``node``: see ``scheduler.replay``."""
+        """Explain why the scheduler placed the pod ``key`` on ``node``: see ``scheduler.replay``."""
         from orchestrator.scheduler.replay import explain
 
         found: Object = await self._system.blocking(explain, self._config.scheduler, key, node, objects)

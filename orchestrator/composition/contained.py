@@ -1,4 +1,4 @@
-"""The network of a daemon on Docker that may not change the machine's: Services have their addresses in a container."""
+"""Puts Service addresses into a container, for a daemon on Docker that may not change the machine's network."""
 
 from __future__ import annotations
 
@@ -19,11 +19,14 @@ from orchestrator.routing.detour import Detour
 from orchestrator.routing.sockets import ContainerSockets
 
 START_SECONDS = 15.0
-"""How long the start waits for the container, if only that leads to the pods."""
+"""How long startup waits for the network container when pods can be reached only through it."""
 
 
 class ContainedAddresses:
-    """The ``ServiceAddresses`` of such a daemon. Its nodes share ``engine``, and their pods are in ``network``."""
+    """The ``ServiceAddresses`` of a daemon that uses the network container.
+
+    The daemon's nodes share ``engine``, and their pods are in ``network``.
+    """
 
     def __init__(self, config: ClusterConfig) -> None:
         assert config.data_dir is not None

@@ -1,6 +1,7 @@
-"""Makes each Node object of a simulated cluster a live node, whoever created it, and ends that of a deleted one.
+"""Starts a kubelet for each Node object of a simulated cluster, and stops it when the Node is deleted.
 
-Nodes of other machines run there."""
+It does not matter who created the Node. Nodes of other machines are skipped, because their kubelets run there.
+"""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ class KubeletPorts:
         self._listeners: dict[str, socket.socket] = {}
 
     def prepare(self, addresses: Mapping[str, str]) -> None:
-        """Listen for these nodes, each at its address. One that cannot has no port."""
+        """Open a listening socket at each node's address. If that fails, the node has no kubelet port."""
         for name, address in addresses.items():
             try:
                 self._listeners[name] = _listen(address)
@@ -52,7 +52,7 @@ class KubeletPorts:
     def specs(
         self, api: Ref[Any], find: Callable[[str], Ref[Any]], clients: Mapping[str, Client], make_tls: MakeTls
     ) -> Iterable[ChildSpec]:
-        """The actors that serve the ports. ``clients`` are those of the nodes."""
+        """The actors that serve the ports. ``clients`` has the API client of each node."""
         from orchestrator.apiserver.kubelets.port import KubeletPort
 
         for name, listener in self._listeners.items():

@@ -1,7 +1,7 @@
 """Removes what killed clusters have left in the kernel's network, if their data directories have been deleted since.
 
-Nobody starts those again, and without their directories nobody else finds their routes, bridges and rules. Each daemon
-that changes the kernel's network names its data directory in a file, which it keeps locked.
+Such clusters never start again, and without the data directory no other code finds their routes, bridges and rules.
+Each daemon that changes the kernel's network names its data directory in a file, which it keeps locked.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ log = Log(name="orchestrator.network")
 
 
 class Mark:
-    """The file of a data directory."""
+    """The locked marker file that records the data directory of a running daemon."""
 
     def __init__(self, data_dir: Path, folder: Path = FOLDER) -> None:
         self._path = folder / owner(data_dir)
@@ -34,7 +34,7 @@ class Mark:
         """Raises ``OSError`` if the file cannot be written."""
         self._path.parent.mkdir(exist_ok=True)
         self._held = self._path.open("a+")
-        with suppress(BlockingIOError):  # a worker process or an earlier daemon that is about to end has it
+        with suppress(BlockingIOError):  # a worker process, or an earlier daemon that is about to exit, holds the lock
             fcntl.flock(self._held, fcntl.LOCK_EX | fcntl.LOCK_NB)
         self._held.truncate(0)
         self._held.write(str(self._data_dir))
@@ -48,7 +48,7 @@ class Mark:
 
 
 def abandoned(folder: Path = FOLDER) -> dict[Path, Path]:
-    """The files of killed daemons whose data directories are gone, with these."""
+    """Maps the marker file of each killed daemon whose data directory is gone to the path of that directory."""
     found = {}
     for path in sorted(folder.glob("*")):
         with suppress(OSError), path.open() as file:

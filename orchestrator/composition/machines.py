@@ -90,7 +90,7 @@ class Machines(Actor):
             self.context.send_after(RETRY_SECONDS, Note())
 
     async def _tell_networks(self) -> None:
-        """Name the networks of this machine at its nodes, for the routes of others."""
+        """Annotate this machine's Nodes with its address ranges, so that other machines can add routes to them."""
         change = {"metadata": {"annotations": {NETWORKS: self._networks()}}}
         for name in list(self._own):
             await self._client.patch(NODES, name, document=change)

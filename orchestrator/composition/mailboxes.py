@@ -11,7 +11,7 @@ from orchestrator.client.protocol import Identity
 
 
 class Mailboxes:
-    """One per process. What all clients of the process write in one turn goes together."""
+    """One per process. It batches the writes that the process's clients make in one event loop iteration."""
 
     def __init__(self, api: Ref[Any]) -> None:
         self._api = api

@@ -33,7 +33,7 @@ NODE = re.compile(r"node-(\d+)-\d+")
 
 
 class Peering(NamedTuple):
-    """How members reach each other where they do not use TCP and the certificates in their data directories."""
+    """A transport between members that replaces the default: TCP with the certificates in their data directories."""
 
     network: Network
     security: Security
@@ -91,7 +91,7 @@ class Quorum(Actor):
 
 
 class PeerMonitor(Actor):
-    """Reports a member to the store as soon as its process or its store has died, long before its silence would."""
+    """Tells the store as soon as another member's process or store has died, long before a timeout would."""
 
     def __init__(self, store: Ref[Any], config: ClusterConfig) -> None:
         self._store = store

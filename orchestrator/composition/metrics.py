@@ -18,7 +18,7 @@ from orchestrator.client.node_usage import ContainerUsage, NodeStats, NodeUsage
 FRESH_SECONDS = 10.0
 """An answer is reused for this long."""
 OLDEST_SECONDS = 120.0
-"""An older sample is no basis for a current rate."""
+"""The maximum age of a sample that is used to compute a current rate."""
 SHORT_SECONDS = 1.0
 """Between the two samples when there is no earlier one."""
 NODE_SECONDS = 5.0
@@ -109,7 +109,7 @@ def usage_between(before: Mapping[str, NodeUsage], after: Mapping[str, NodeUsage
         if then is None or now.taken_at <= then.taken_at:
             continue
         earlier = {(pod.uid, one.name): one for pod in then.pods for one in pod.containers}
-        window = round(now.taken_at - then.taken_at, 6)  # Unix seconds have no finer digits
+        window = round(now.taken_at - then.taken_at, 6)  # a Unix time as a float is precise only to microseconds
         total: list[Amount] = []
         for pod in now.pods:
             amounts = {

@@ -88,7 +88,7 @@ class Network:
         self.node_network: ipaddress.IPv4Network | None = None
         """The addresses of this machine's nodes. None: all nodes have 127.0.0.1. Known after ``prepare``."""
         self.node_ipv6_network: ipaddress.IPv6Network | None = None
-        """The same for the second addresses of nodes, in clusters with two IP families."""
+        """The IPv6 addresses of this machine's nodes, in dual-stack clusters."""
         self.pod_interfaces = True
         """Whether each pod has a network interface of its own. Known once the nodes are prepared."""
 
@@ -152,7 +152,7 @@ class Network:
         if self._config.service_ipv6 is None:
             return ""
         if self._config.node_address and self._config.pod_ipv6 is not None:
-            return str(self._config.pod_ipv6[1])  # of the bridge, which other machines have a route to
+            return str(self._config.pod_ipv6[1])  # the bridge's address, to which other machines have a route
         if self.node_ipv6_network is None:
             return IPV6_LOOPBACK
         return str(self.node_ipv6_network[node_names(self._config).index(name) + 1])
@@ -164,7 +164,7 @@ class Network:
 
     @property
     def balancers_on_loopback(self) -> bool:
-        """Whether load balancers need other addresses than those of the cluster, which only pods reach."""
+        """Whether load balancers need loopback addresses, because only pods can reach the ClusterIPs."""
         return self.contained is not None and not self.contained.gateway
 
     def first_port(self) -> int:
@@ -179,7 +179,7 @@ class Network:
     def assume(
         self, reachable: bool, node_network: str, pod_interfaces: bool = True, node_ipv6_network: str = ""
     ) -> None:
-        """Used in a worker process: takes over what the daemon's process has found out."""
+        """Used in a worker process: adopts the network settings that the daemon's process has determined."""
         self.pod_interfaces = pod_interfaces
         self._reachable = reachable
         if self.contained is not None:
@@ -229,7 +229,7 @@ class Network:
         return make
 
     def _rules(self, name: str, make: Callable[[Table], Any]) -> Late | None:
-        """What ``make`` creates for a table in the kernel; None where there can be none, or pods have no interface."""
+        """A lazily created writer for an nftables table; None if nftables cannot be used, or pods have no interface."""
         data_dir = self._config.data_dir
         allowed = self._real and self._config.kernel and self.pod_interfaces
         if not allowed or data_dir is None or shutil.which("nft") is None:
@@ -285,7 +285,7 @@ class Network:
         found = needed(kinds)
         if found is None:
             return None
-        # Those of a node, which pods reach, where nodes have their own.
+        # If nodes have their own addresses, this picks a node's address, which pods can reach.
         address, ipv6 = self.outside_addresses()[-1], next(reversed(self.outside_ipv6()), "")
         return lambda: GatewayRouter(client, informers, found, address, default_pair, ipv6)
 

@@ -60,7 +60,7 @@ class NodeAddresses:
         for address in held.difference(wanted):
             netlink.addr("del", index=index, address=address, prefixlen=128)
         for address in set(wanted) - held:
-            # Without preference: programs that connect to other machines do not take it as their own address.
+            # A preferred lifetime of 0 keeps outgoing connections from using this as their source address.
             netlink.addr("add", index=index, address=address, prefixlen=128, flags=AT_ONCE, preferred=0)
 
 

@@ -48,7 +48,7 @@ from orchestrator.kubelet.yielding import YieldingKubelet
 DOCKER_BRIDGE = "docker0"
 """The interface of Docker's default network."""
 PULLED = "pulled_images.json"
-"""Beside the directories of the nodes. No node can have this name."""
+"""The file that lists pulled images. It is beside the nodes' directories; no node can have this name."""
 MANY_NODES = 10
 """With more nodes kubelets record warnings only: nobody reads Pulled, Created and Started of thousands of pods."""
 
@@ -127,7 +127,7 @@ class NodeFactory:
 
     @property
     def pod_ipv6_network(self) -> ipaddress.IPv6Network | None:
-        """The same for the second addresses of pods."""
+        """The IPv6 range of this machine's pods, to which other machines can have a route."""
         if self._docker_network is not None:
             return self._docker_network.ipv6
         return self.pod_network.ipv6 if isinstance(self.pod_network, Bridged) else None

@@ -72,7 +72,10 @@ def prepare(config: ClusterConfig, url: str, now: float) -> Pki:
 
 
 def _front_proxy(folder: Path, moment: datetime.datetime) -> FrontProxy:
-    """An authority of its own: a certificate of the cluster's must not make its owner a front proxy."""
+    """Load or create the front proxy's keys.
+
+    It has a separate CA, so that a certificate from the cluster's CA cannot be used to act as a front proxy.
+    """
     authority, client = FRONT_PROXY
     ca = _pair(folder, authority, lambda: certs.make_ca(moment, authority))
     pair = _pair(folder, client, lambda: certs.make_client(ca, moment, CLIENT_NAME))

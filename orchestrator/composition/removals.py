@@ -13,7 +13,7 @@ NAMESPACE = "kube-system"
 
 
 async def record(client: Client, nodes: Collection[str], now: float) -> None:
-    """Note the ``nodes`` that exist, and that all others of the record are gone. Raises the client's errors."""
+    """Record that ``nodes`` exist and that all other recorded nodes are gone. Raises the client's errors."""
     try:
         held = (await client.get(CONFIGMAPS, JOINED, NAMESPACE)).get("data") or {}
     except StatusError as refused:

@@ -20,7 +20,7 @@ from orchestrator.version import __version__
 
 API = "server/apiserver"
 MAX_UNREADY = 10
-"""Nodes in the report that are not ready."""
+"""The maximum number of unready nodes, or nodes under pressure, that the report lists."""
 
 
 class ReportNow(Ask[Any]):
@@ -103,7 +103,7 @@ def unready_nodes(nodes: list[Object]) -> list[Object]:
 
 
 def short_nodes(nodes: list[Object]) -> list[Object]:
-    """The same of each node that runs out of memory or disk space, and evicts pods."""
+    """The name and message of each node that has a pressure condition, such as MemoryPressure, and so evicts pods."""
     return [
         {"name": one["metadata"]["name"], "message": condition.get("message", "")}
         for one in nodes

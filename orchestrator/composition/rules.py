@@ -19,7 +19,7 @@ log = Log(name="orchestrator.network")
 
 
 class Late:
-    """Creates what writes rules of the kernel when there are some, or when a killed daemon has left some."""
+    """Creates the writer of kernel rules lazily: when the first rules are needed, or a killed daemon left some."""
 
     def __init__(self, data_dir: Path, make: Callable[[], Any]) -> None:
         self._folder = data_dir / RULES
@@ -35,7 +35,7 @@ class Late:
 
 
 async def release_rules(data_dir: Path, *, keep: bool = False) -> None:
-    """With ``keep`` those of policies remain. A cluster without rules costs nothing here."""
+    """Remove the cluster's nftables tables, if it has any. With ``keep``, the NetworkPolicy rules remain."""
     if not (data_dir / RULES).exists():
         return
     from orchestrator.proxy.errors import RulesError

@@ -1,4 +1,4 @@
-"""The IPv6 addresses of a cluster with two IP families: what a machine needs for them, and ranges that nobody named."""
+"""IPv6 for dual-stack clusters: the machine settings that it needs, and default address ranges."""
 
 from __future__ import annotations
 
@@ -35,10 +35,10 @@ def has_ipv6(disabled: Path = DISABLED) -> bool:
 
 
 def forward_ipv6(settings: Path = SETTINGS) -> None:
-    """Let the kernel pass packets between pods and Services. Raises ``OSError``.
+    """Enable IPv6 forwarding between pods and Services. Raises ``OSError``.
 
-    Interfaces that take their addresses and routes from routers outside go on doing so: a machine that forwards ignores
-    these unless ``accept_ra`` is 2. Those that lead to containers never get it, or a pod could pose as a router.
+    A forwarding machine ignores router advertisements unless ``accept_ra`` is 2, so external interfaces that accept
+    them are set to 2. Interfaces that lead to containers never are, or a pod could pose as a router.
     """
     if (settings / "all/forwarding").read_text().strip() == "1":
         return
@@ -50,7 +50,7 @@ def forward_ipv6(settings: Path = SETTINGS) -> None:
 
 
 def machine_pool(config: ClusterConfig) -> IPv6Network | None:
-    """Has a subnet for the pods of each machine that joins."""
+    """The IPv6 range from which each joining machine gets a subnet for its pods; None without IPv6."""
     return None if config.service_ipv6 is None else subnet(str(config.data_dir), MACHINES).supernet(new_prefix=56)
 
 

@@ -20,11 +20,17 @@ from orchestrator.kubelet.messages import ShutDown
 SYSTEMD = Path("/run/systemd/system")
 """Exists if systemd has booted the machine (sd_booted(3))."""
 MAX_SILENCES = 4
-"""Questions in a row that a kubelet may leave unanswered. One that waits for an absent API server misses three."""
+"""The number of unanswered requests in a row after which the shutdown stops waiting for a kubelet.
+
+A kubelet that is waiting for an unreachable API server misses three.
+"""
 
 
 async def is_shutdown(config: ClusterConfig) -> bool:
-    """Whether ``podium down --shutdown`` says so, or systemd. It is asked only if a node has a grace period."""
+    """Whether the machine is shutting down, according to ``podium down --shutdown`` or systemd.
+
+    systemd is asked only if a node has a shutdown grace period.
+    """
     assert config.data_dir is not None
     if shutdown_order.take(config.data_dir):
         return True

@@ -135,7 +135,7 @@ class ClusterConfig:
 
 
 def _networks(setting: str, text: str, example: str, *, any_order: bool = False) -> tuple[Any, ...]:
-    """One IPv4 network, or for two IP families an IPv4 and an IPv6 one. Without nodes their order is free."""
+    """Parse one IPv4 network, or an IPv4 and an IPv6 network for dual stack. ``any_order`` allows IPv6 first."""
     try:
         found = networks_of(text)
     except ValueError:

@@ -22,7 +22,7 @@ ROUTES = Path("/proc/net/route")
 
 
 class Ranges(NamedTuple):
-    """``own`` is that of the network which a deleted cluster with the same data directory has left."""
+    """Address ranges in use. ``own`` is that of a network left by a deleted cluster with the same data directory."""
 
     used: list[ipaddress.IPv4Network]
     own: ipaddress.IPv4Network | None = None

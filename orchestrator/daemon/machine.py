@@ -49,7 +49,7 @@ def _ipv4() -> list[str]:
 
 
 def _ipv6(*, passing: bool = True) -> list[str]:
-    """Addresses that are valid beyond one link; without ``passing`` only those that stay."""
+    """The machine's IPv6 addresses, except link-local ones. ``passing=False`` also omits those flagged ``PASSING``."""
     if not IPV6_ADDRESSES.exists():
         return []
     rows = [line.split() for line in IPV6_ADDRESSES.read_text().splitlines()]

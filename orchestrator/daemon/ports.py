@@ -14,7 +14,7 @@ TRIES = 100
 
 
 def free_port(host: str = "127.0.0.1") -> int:
-    """A port that is free now, and that the system gives to nobody who does not ask for it."""
+    """A port that is free now and is outside the ephemeral range, so the system does not assign it to others."""
     return free_ports(1, host)[0]
 
 
@@ -28,7 +28,7 @@ def free_ports(count: int, host: str = "127.0.0.1", besides: Collection[int] = (
 
 
 def listening(host: str, port: int) -> socket.socket:
-    """A server's socket there; ``::`` is every address of both IP families. Raises ``OSError``."""
+    """A socket that listens at ``host`` and ``port``; ``::`` is every IPv4 and IPv6 address. Raises ``OSError``."""
     if ":" not in host:
         return socket.create_server((host, port))
     return socket.create_server((host, port), family=socket.AF_INET6, dualstack_ipv6=host == "::")

@@ -91,7 +91,7 @@ def _allow_many_files() -> None:
 
 
 def _cluster_type(config: ClusterConfig) -> type[Cluster]:
-    """Faults act on what runs in this process. Raises StartError."""
+    """The cluster class, with or without fault injection, which needs a cluster in one process. Raises StartError."""
     whole = not config.place and not config.member
     if config.faults and not whole:
         raise StartError("the setting faults needs a cluster in one process, found place or members")
@@ -259,7 +259,7 @@ def why_refused(error: BaseException, directory: Path) -> str:
     cause: BaseException | None = error
     while cause is not None:
         if isinstance(cause, RuntimeFailure):
-            return cause.message  # It says more than the error of a socket below it.
+            return cause.message  # This message is more useful than that of the socket error which caused it.
         cause = cause.__cause__
     reason = _reason(error)
     if not isinstance(error, ConfigError) and str(directory) not in reason:

@@ -22,14 +22,17 @@ FILE = "service-range"
 DEFAULT = next(str(field.default) for field in fields(ClusterConfig) if field.name == "service_cidr")
 OTHERS = ipaddress.IPv4Network("10.80.0.0/12")
 PREFIX = 18
-"""64 networks of either range. The search begins at one that depends on the data directory, because clusters that
-start at the same time would all take the first."""
+"""The prefix length that splits a /12 range into 64 networks. The search for a free network begins at a position
+derived from the data directory, because clusters that start at the same time would otherwise all take the first."""
 LOOPBACK = ipaddress.IPv4Network("127.96.0.0/12")
 """Always local, so a daemon that may not change routes uses it. Programs of this machine reach Services there."""
 CONTAINED = ipaddress.IPv4Network("10.160.0.0/11")
-"""Such a daemon on Docker takes one network of this range for Services and pods: see ``engine_range``."""
+"""A daemon on Docker that may not change routes takes one network of this range for Services and pods.
+
+See ``engine_range``.
+"""
 DNS_HOST_NUMBER, DNS_PORTS = 10, (53, 5353)
-"""Where the DNS server of another such daemon listens, depending on its user."""
+"""Where the DNS server of another daemon listens in its loopback range. The port depends on that daemon's user."""
 
 
 def with_own_range(config: ClusterConfig, is_local: Callable[[str], bool] | None = None) -> ClusterConfig:
@@ -92,7 +95,8 @@ def _contain_configured(config: ClusterConfig, data_dir: Path) -> None:
 
 
 def _keep_contained(data_dir: Path, services: str) -> None:
-    (data_dir / NETWORK).mkdir(mode=0o700, parents=True, exist_ok=True)  # whoever enters it gets sockets
+    # Anyone with access to this directory can get sockets from the network container.
+    (data_dir / NETWORK).mkdir(mode=0o700, parents=True, exist_ok=True)
     _keep(data_dir / NETWORK / FILE, services)
 
 
@@ -130,7 +134,7 @@ def _is_free(address: str, port: int) -> bool:
         try:
             probe.bind((address, port))
         except PermissionError:
-            return True  # another daemon of this user has no such port either
+            return True  # another daemon of this user could not bind this port either
         except OSError:
             return False
     return True

@@ -13,7 +13,7 @@ def give(data_dir: Path, pid: int) -> None:
 
 
 def take(data_dir: Path) -> bool:
-    """Whether this process has the order. One for an earlier daemon is dropped."""
+    """Delete the shutdown file, and return whether it was meant for this process and not for an earlier daemon."""
     try:
         found = (data_dir / NAME).read_text()
         (data_dir / NAME).unlink()

@@ -16,7 +16,7 @@ Ask = Callable[[bytes], Awaitable[bytes | None]]
 
 
 def open_alias(reply: DNSRecord) -> str:
-    """The name that the reply leads to without saying its address; "" if it is complete."""
+    """The target of a final CNAME record for which the reply has no address; "" if the reply is complete."""
     if QTYPE[reply.q.qtype] not in ("A", "AAAA") or not reply.rr or QTYPE[reply.rr[-1].rtype] != "CNAME":
         return ""
     return str(reply.rr[-1].rdata)

@@ -109,7 +109,7 @@ class DnsServer(Actor):
             self._refused = False
 
     async def _bound(self, kind: socket.SocketKind) -> dict[str, Any]:
-        """The argument with a socket of the network container; none if there is no such container."""
+        """The ``sock`` keyword argument with a socket in the network container; empty if there is no such container."""
         return {} if self._sockets is None else {"sock": await self._sockets.bound(self._host, self._port, kind)}
 
     async def stop(self, exit: Exit) -> None:

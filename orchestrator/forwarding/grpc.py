@@ -10,7 +10,7 @@ from aiohttp import web
 CONTENT_TYPE = "application/grpc"
 INTERNAL, UNKNOWN = 13, 2
 CODES = {400: INTERNAL, 401: 16, 403: 7, 404: 12, 429: 14, 502: 14, 503: 14, 504: 14}
-"""The status of gRPC for one of HTTP, as its documentation maps them."""
+"""Maps HTTP status codes to gRPC status codes, as the gRPC documentation specifies."""
 
 
 def is_grpc(headers: Mapping[str, str]) -> bool:
@@ -20,7 +20,7 @@ def is_grpc(headers: Mapping[str, str]) -> bool:
 
 
 def refusal(request: web.BaseRequest, status: int, text: str) -> web.Response:
-    """An answer of the proxy itself. Clients of gRPC get it as a status of theirs, which their programs can read."""
+    """An error response from the proxy itself. gRPC clients get it as a gRPC status, which their programs can read."""
     if request.version.major < 2 or not is_grpc(request.headers):
         return web.Response(status=status, text=f"{text}\n")
     said = {"grpc-status": str(CODES.get(status, UNKNOWN)), "grpc-message": quote(text, safe=" /:,;()")}

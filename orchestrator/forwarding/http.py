@@ -34,7 +34,7 @@ def ignoring_departures(handle: Handle) -> Handle:
 
 
 def make_session(connect_seconds: float, **pool: Any) -> aiohttp.ClientSession:
-    """A client that passes on what it gets. ``pool`` are options of its connector."""
+    """An HTTP client for proxying: it keeps no cookies and does not decompress. ``pool`` has connector options."""
     return aiohttp.ClientSession(
         connector=aiohttp.TCPConnector(**pool),
         cookie_jar=aiohttp.DummyCookieJar(),

@@ -22,7 +22,7 @@ def is_preflight(method: str, headers: Mapping[str, str]) -> bool:
 
 
 def allowance(cors: Object, headers: Mapping[str, str]) -> dict[str, str]:
-    """The headers of a response to the page that asks. Empty: it may not use the response."""
+    """The CORS headers of a response. Empty if the request's origin is not allowed."""
     origin = headers.get("Origin", "")
     if not any(_allows(pattern, origin) for pattern in cors.get("allowOrigins") or ()):
         return {}
@@ -47,7 +47,7 @@ def preflight(cors: Object, headers: Mapping[str, str]) -> dict[str, str]:
 
 
 def _named(allowed: Sequence[str] | None, asked: str) -> str:
-    """A wildcard is answered with what was asked for, because it does not count for requests with credentials."""
+    """The value of an allow header. For ``*`` it echoes ``asked``: browsers ignore ``*`` in credentialed requests."""
     return asked if ANY in (allowed or ()) else ", ".join(allowed or ())
 
 

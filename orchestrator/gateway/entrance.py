@@ -74,7 +74,7 @@ class Port:
         self.local = tuple([await open_site(self._runner, address, 0, tls) for address in addresses])
 
     def renew(self, hosts: Mapping[str, ssl.SSLContext]) -> None:
-        """Show these certificates from now on."""
+        """Serve these TLS certificates from now on."""
         assert self._certificates is not None, "this port does not end TLS"
         self._certificates.hosts = hosts
         self._server.renew({self._certificates.server, *hosts.values()})
@@ -131,7 +131,7 @@ def service_name(gateway: str) -> str:
 
 
 def addresses_of(service: Object) -> tuple[str, ...]:
-    """Where clients reach a Gateway: at the addresses of the load balancer, which are those of the cluster at first."""
+    """The addresses of a Gateway: its Service's load balancer addresses, or the ClusterIPs until those are assigned."""
     ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     return tuple(one["ip"] for one in ingress if "ip" in one) or tuple(service["spec"].get("clusterIPs") or ())
 

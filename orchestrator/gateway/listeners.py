@@ -25,7 +25,7 @@ class Fault(NamedTuple):
 
 
 class Listener(NamedTuple):
-    """A listener with its faults; None: there is none."""
+    """A listener and its validation errors. Each ``Fault`` field is None if there is no such error."""
 
     spec: Object
     kinds: tuple[str, ...]

@@ -51,7 +51,7 @@ class Rule(NamedTuple):
 
 
 class Asked(NamedTuple):
-    """What of a request decides about its rule. ``host`` is in lower case, without port."""
+    """The parts of a request that rules match on. ``host`` is in lower case, without port."""
 
     host: str
     path: str
@@ -64,7 +64,7 @@ Test = Callable[[Asked], bool]
 
 
 class Entry(NamedTuple):
-    """One match of a rule for one hostname. Equal ``order``: the first of two entries counts."""
+    """One match of a rule for one hostname. If two entries have the same ``order``, the first one wins."""
 
     order: tuple[Any, ...]
     hostname: str
@@ -85,7 +85,7 @@ class Table:
         self._listeners = [(name, sorted(listeners[name], key=lambda one: one.order)) for name in ordered]
 
     def find(self, asked: Asked) -> Entry | None:
-        """The listener with the most specific hostname decides alone."""
+        """The first matching entry. Only the matching listener with the most specific hostname is searched."""
         for hostname, entries in self._listeners:
             if covers(hostname, asked.host):
                 return next((one for one in entries if one.serves(asked)), None)

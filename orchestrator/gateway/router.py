@@ -49,8 +49,8 @@ ALL = ("all",)
 
 
 class GatewayRouter(Actor):
-    """``kinds`` has those of ``KINDS`` by resource. ``address`` is where to listen; pods should reach it. ``ipv6`` is a
-    second one, in clusters with two IP families."""
+    """``kinds`` maps each resource in ``KINDS`` to its kind. The router listens at ``address``, which pods should be
+    able to reach, and in dual-stack clusters also at ``ipv6``."""
 
     def __init__(
         self,
@@ -111,7 +111,7 @@ class GatewayRouter(Actor):
     # The objects
 
     async def _find_routes(self) -> None:
-        """Watch the kinds of routes that were defined since."""
+        """Start watching the optional route kinds that have been defined since the last call."""
         missing = [name for name in OTHER_ROUTES if name not in self._routes]
         for kind in defined(self._definitions.list()) if missing else ():
             if kind.group == GROUP and kind.resource in missing:
@@ -162,7 +162,7 @@ class GatewayRouter(Actor):
     async def _attach(
         self, own: Mapping[str, View], listeners: Mapping[str, Sequence[Listener]], facts: Facts, now: float
     ) -> dict[str, list[tuple[Object, Attached]]]:
-        """The routes of each Gateway, whose status is written."""
+        """Attach the routes to Gateways and write the routes' status. Returns the routes of each Gateway."""
         found: dict[str, list[tuple[Object, Attached]]] = {key: [] for key in own}
         for resource, view in [(name, view) for name, cache in self._routes.items() for view in cache.list()]:
             route: Object = {"kind": self._kinds[resource].kind, **view.object}
@@ -187,7 +187,7 @@ class GatewayRouter(Actor):
         facts: Facts,
         now: float,
     ) -> None:
-        """Open the ports of one Gateway and lead its Service there."""
+        """Open the ports of one Gateway and point its Service at them."""
         attached: Counter[str] = Counter()
         tables: dict[int, dict[str, list[Entry]]] = {}
         ports: dict[int, Opening] = {}
@@ -217,7 +217,7 @@ class GatewayRouter(Actor):
         await self._write("gateways", view, gateway_status(view.object, listeners, attached, addresses, now))
 
     async def _lead(self, view: View, ports: Mapping[int, Sequence[int]]) -> Sequence[str]:
-        """Have a Service lead to ``ports``. Returns its addresses, of which it may have none yet."""
+        """Point the Gateway's Service at ``ports``. Returns the Service's addresses; it may have none yet."""
         name = service_name(view.name)
         held = self._backends.services.get(view.namespace, name)
         if held is not None and view.uid not in [one["uid"] for one in held.metadata.get("ownerReferences") or ()]:
@@ -341,14 +341,14 @@ class GatewayRouter(Actor):
 
 
 def _spec_alone(old: View | None, new: View | None) -> Iterable[str]:
-    """Every change but one of the status, which the router writes itself."""
+    """Triggers an update for every change except a change of the status, which the router writes itself."""
     if old is None or new is None or old.deleting != new.deleting:
         return ALL
     return () if old.encoded.rest == new.encoded.rest else ALL
 
 
 def _new_alone(old: View | None, new: View | None) -> Iterable[str]:
-    """Definitions of Gateway API when they become usable."""
+    """Triggers an update when a CRD of Gateway API becomes Established."""
     if new is None or not new.name.endswith(GROUP) or "Established" not in definition_of(new).holds:
         return ()
     return () if old is not None and "Established" in definition_of(old).holds else ALL

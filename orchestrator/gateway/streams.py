@@ -117,7 +117,7 @@ def host_of_hello(early: bytes) -> str | None:
 
 @lru_cache(1)
 def _reader() -> ssl.SSLContext:
-    """Reads the first message of a client and gives up then."""
+    """A TLS context that records the host name in the ClientHello and then aborts the handshake."""
 
     def note(connection: ssl.SSLObject, name: str | None, _: ssl.SSLContext) -> int:
         note_host(connection, name)

@@ -51,7 +51,7 @@ class Certificates:
 
     def __init__(self, default: ssl.SSLContext) -> None:
         self.hosts: Mapping[str, ssl.SSLContext] = {}
-        """By host, or ``*.`` and a domain; ``*.`` alone is for all other hosts."""
+        """The TLS context for each host name or wildcard such as ``*.example.com``. ``*.`` matches all other hosts."""
         self.server = default
         """The context of the listener. Its own certificate is for hosts that have none."""
         default.sni_callback = self._choose

@@ -144,7 +144,7 @@ class Forwarder:
                     skip_auto_headers=AUTOMATIC,
                 )
             except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
-                raise NotSent from error  # the endpoint has just ended, perhaps with its address
+                raise NotSent from error  # the endpoint has just stopped, and its address may be gone too
             except aiohttp.ServerDisconnectedError as error:
                 if repeatable:
                     raise NotSent from error
@@ -179,7 +179,7 @@ class Forwarder:
         return send
 
     def _headers(self, request: web.BaseRequest) -> CIMultiDict[str]:
-        """The client's headers, with what the backend cannot see itself."""
+        """The client's end-to-end headers, plus ``X-Forwarded-*`` and ``X-Real-IP``."""
         kept = end_to_end(request.headers)
         kept.popall("Expect", None)
         client = request.remote or ""

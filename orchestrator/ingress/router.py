@@ -84,7 +84,10 @@ class Router(Actor):
             await self._update()
 
     async def _create_class(self) -> None:
-        """It is the default unless another class is: of several, the newest would get the Ingresses without a class."""
+        """Create Podium's IngressClass, and mark it as the default unless another class is.
+
+        With several defaults, the newest would take over the Ingresses that name no class.
+        """
         classes = await self._informers.synced(INGRESSCLASSES)
         taken = any(view.annotations.get(DEFAULT) == "true" for view in classes.list())
         made: Object = {

@@ -41,7 +41,7 @@ async def join(data_dir: Path, membership: Membership, token: str) -> None:
 
 
 async def _check_name(client: Client, name: str) -> None:
-    """A node that works keeps its name. One that is lost may be the same machine, installed anew."""
+    """Raise ``JoinError`` if a Ready node has this name. A node that is not Ready may be this machine, reinstalled."""
     try:
         node = await client.get(NODES, name)
     except StatusError as refused:

@@ -51,7 +51,7 @@ def discover(url: str, wanted: str) -> Cluster:
 
 
 def check_clock(ahead: float) -> None:
-    """``ahead`` is by how many seconds the server's clock is. Raises ``JoinError``."""
+    """Raise ``JoinError`` if the clocks differ too much. The server's clock is ``ahead`` seconds ahead of ours."""
     if abs(ahead) > MAX_SKEW_SECONDS:
         way = "behind" if ahead > 0 else "ahead of"
         raise JoinError(

@@ -36,7 +36,7 @@ REQUEST_SECONDS = 15.0
 """Shorter than the lease, so that a server that vanished does not hold back the next heartbeat."""
 AUTHORITY = "kubelet-ca"
 SERVER = "kubelet"
-"""The names of the authority and the certificate of the kubelet's port."""
+"""The file names of the CA and of the serving certificate for the kubelet's port."""
 NETWORK = ("proxy", "dns", "policies")
 
 

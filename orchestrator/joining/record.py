@@ -80,5 +80,5 @@ def applied(config: ClusterConfig, membership: Membership) -> ClusterConfig:
         service_cidr=services,
         cluster_domain=membership.cluster.domain,
         pod_cidr=pods,
-        load_balancer_addresses="",  # one machine answers for them, that of the API server
+        load_balancer_addresses="",  # only the API server's machine serves these addresses
     )

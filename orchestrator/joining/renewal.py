@@ -1,4 +1,4 @@
-"""Renews the node's certificate before it ends. Until then a node may be without its server for months."""
+"""Renews the node's certificate early, so that it stays valid even if the API server is unreachable for months."""
 
 from __future__ import annotations
 

@@ -59,7 +59,7 @@ class ResizeContainer(Action, frozen=True):
 
 
 class ResizePod(Action, frozen=True):
-    """Give the containers together what was granted to the pod. ``grow``: first only what is more than they have."""
+    """Apply the granted pod-level resources. With ``grow``, apply only the increases; decreases come later."""
 
     grow: bool
 

@@ -69,7 +69,7 @@ class Driver:
             wake_at = await self._probes.recheck(record, now)
         elif self._probes.waits and not any(map(has_exec_probes, record.probed)):
             _, wake_at = await self._probes.run(record, now)
-        else:  # A command would fail with the runtime, so the runtime is asked about the pod first.
+        else:  # An exec probe would fail if the runtime were down, so the pod's state is read from the runtime first.
             return False
         if wake_at is None:
             return False

@@ -11,7 +11,8 @@ from orchestrator.kubelet.pod import Pod, is_sidecar
 from orchestrator.kubelet.runtime.runtime import State
 
 MIN_GRACE_SECONDS = 2.0
-"""What a container has after its stop signal, even if its hook, or the main containers before it, took all the time."""
+"""The minimum time between a container's stop signal and its kill, even if its preStop hook or the main containers have
+used up the grace period."""
 
 
 class Steps(Protocol):

@@ -67,7 +67,7 @@ class Evictor:
             return None
         alive = [one for one in records if not one.finished and one.observed.alive()]
         if any(one.observed.verdict is not None for one in alive):
-            return None  # What it leaves may be enough.
+            return None  # A pod is already being stopped, which may free enough.
         worst = found[0]
         used = await self._used(worst.resource, alive)
         chosen = choose((Candidate(one, used.get(one.uid, 0)) for one in alive if not is_critical(one)), worst.resource)
@@ -98,7 +98,7 @@ class Evictor:
         return (self._images is not None and await self._images.delete_unused(records)) or removed
 
     async def _used(self, resource: str, records: Iterable[Record]) -> dict[str, int]:
-        """By the uid of each pod. The use of inodes is estimated by that of disk space."""
+        """Each pod's usage of ``resource``, by uid. Disk usage stands in for inode usage."""
         if resource not in (MEMORY, PIDS):
             return await self._disk(records)
         figures = await self._runtime.figures()
@@ -116,6 +116,6 @@ class Evictor:
                     try:
                         used += await self._runtime.disk_bytes(seen.id)
                     except RuntimeFailure:
-                        continue  # It has just ended.
+                        continue  # The container has just ended.
             found[record.uid] = used
         return found

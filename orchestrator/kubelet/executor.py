@@ -183,7 +183,7 @@ class Executor:
         self._explain(record, obj, config, sandbox)
 
     def _explain(self, record: Record, obj: dict[str, Any], config: SandboxConfig, sandbox: Sandbox) -> None:
-        """Say what the pod asked for and does not have."""
+        """Record a warning Event for each feature that the pod asks for and does not get."""
         support, name = self._runtime.support, self._runtime.name
         if obj and (found := unenforced(obj["spec"], support)):
             self._report.warning(record, "NotEnforced", f"The {name} runtime does not enforce {'; '.join(found)}")
@@ -215,7 +215,8 @@ class Executor:
             size = resize.allocated.get(step.name)
         container = pod.container(step.name)
         assert container is not None, step.name
-        if obj and container in pod.ephemeral_containers():  # It was added after the pod was checked.
+        # Ephemeral containers are added after the pod's spec was checked.
+        if obj and container in pod.ephemeral_containers():
             self._check({"ephemeralContainers": obj["spec"]["ephemeralContainers"]}, "CreateContainerConfigError")
         image_id = await self._image(record, container)
         config = await self._materials.container(
@@ -246,7 +247,7 @@ class Executor:
         return image_id
 
     async def _pull(self, record: Record, container: Container, find: FindLogins) -> str:
-        """Provide an image that may have to be pulled, which the runtime tells by asking for credentials."""
+        """Provide an image, pulling it if needed. The runtime signals a pull by asking for credentials."""
         image, began = container.image, 0.0
 
         async def find_and_tell(name: str) -> Logins:
@@ -374,8 +375,8 @@ class Executor:
 def _is_ending_told(record: Record) -> bool:
     """Whether a simulated pod gets a last status before its object is deleted, as every real one does.
 
-    Finalizers, Jobs and failures need it. A pod that would be restarted and ended well goes without: that saves one of
-    the three writes of a deletion.
+    Finalizers, Jobs and failures need it. It is skipped for a pod with ``restartPolicy: Always`` whose containers
+    exited with 0, which saves one of the three writes of a deletion.
     """
     pod = record.pod()
     if pod.metadata.finalizers or pod.spec.restart_policy != "Always":

@@ -210,7 +210,7 @@ class FullMaterials:
         return environment(pod, container, found, services, place, files)
 
     async def _services(self, namespace: str, spec: Object) -> list[Object]:
-        """Those for which a container gets variables."""
+        """The Services for which a container gets environment variables."""
         found = [one for one in await self._sources.services("default") if one["metadata"]["name"] == "kubernetes"]
         return found + await self._sources.services(namespace) if spec.get("enableServiceLinks", True) else found
 

@@ -44,7 +44,7 @@ async def _follow(session: aiohttp.ClientSession, first: URL, headers: CIMultiDi
             if target is None or target.host != first.host:
                 return _judge(response.status, body)
         if target.is_absolute() and location is not None and "//" in location.partition("?")[0]:
-            headers.popall("Host", None)  # It was meant for the first address.
+            headers.popall("Host", None)  # The configured Host header was meant for the original URL.
         url = target
     return Answer(False, f'Get "{url}": stopped after {MAX_REDIRECTS} redirects')
 

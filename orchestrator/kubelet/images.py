@@ -27,7 +27,7 @@ class ImageStore(Protocol):
     """A runtime that stores images. Its methods may raise ``RuntimeFailure``."""
 
     async def image_store(self) -> str:
-        """The same for all nodes that share their images."""
+        """An identifier of the image store. Nodes that share their images return the same one."""
 
     async def images(self) -> list[Image]: ...
 

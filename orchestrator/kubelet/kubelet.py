@@ -76,9 +76,9 @@ REFRESH_SECONDS = 10.0
 MAX_STEP_BACK_SECONDS = 2.0
 """By how much the wall clock may be set back without consequences: restarts and probes are late by as much."""
 WAIT_SECONDS = 0.5
-"""How often a watch that has to be opened looks whether a heartbeat has reached the API server again."""
+"""While heartbeats get no reply from the API server, opening a watch is postponed in steps of this length."""
 HURRY_SECONDS = 0.5
-"""By how much a repeated ``StopPods`` must be earlier to have an effect: messages are delayed by different times."""
+"""A repeated ``StopPods`` counts only if its deadline is earlier by more than this, because message delays vary."""
 
 log = Log(name="orchestrator.kubelet")
 
@@ -104,7 +104,7 @@ class Kubelet(Reflector):
     backoff_max_seconds = 10.0
     """Applies to the back-off of registrations too."""
 
-    # Few nodes have these, and defaults of the class cost the others no memory.
+    # Few nodes use these attributes. As class-level defaults they cost the other nodes no memory.
     _manifests: Manifests | None = None
     _images: ImageCollector | None = None
     _static: StaticPods | None = None
@@ -362,7 +362,10 @@ class Kubelet(Reflector):
         return self._static
 
     async def _start_static(self, manifests: Manifests) -> None:
-        """Start the static pods before the API server is asked. Those of earlier manifests may hold their ports."""
+        """Start the static pods before contacting the API server.
+
+        Pods of outdated manifests are removed first, because they may hold the same host ports.
+        """
         static = self._static_pods()
         await static.start(manifests, self._runtime)
         try:

@@ -186,7 +186,7 @@ def node_status(
 
 
 def _described(before: Object, status: Object) -> Object:
-    """``status`` with what the creator of the Node says of its machine."""
+    """``status`` with the capacity, addresses and ``nodeInfo`` that the Node's creator set in ``before``."""
     size, usable = before.get("capacity") or {}, before.get("allocatable") or {}
     told = {name: value for name, value in (before.get("nodeInfo") or {}).items() if value}
     return {

@@ -61,7 +61,7 @@ class NodeKeeper:
         self.pressure: frozenset[str] = frozenset()
         """The conditions of pressure that are true."""
         self._shown_pressure = self.pressure
-        # Those in the node's status.
+        # The pressure conditions that were last written to the node's status.
         self.shutting_down = False
         self._told = 0
         # The version of the devices in the node's status.

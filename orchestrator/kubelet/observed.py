@@ -42,7 +42,7 @@ class Stopping(msgspec.Struct, frozen=True, gc=False):
 
 
 class Memory(msgspec.Struct, gc=False):
-    """The kubelet's notes on a container. ``stopping`` to ``unhealthy`` belong to ``attempt`` and are reset with it."""
+    """The kubelet's notes on a container. The fields from ``stopping`` to ``unhealthy`` are reset for each attempt."""
 
     backoff: Backoff = Backoff()
     image_backoff: Backoff = Backoff()
@@ -114,7 +114,7 @@ class Observed(msgspec.Struct, gc=False):
         return memory
 
     def ending(self, pod: view.Pod) -> bool:
-        """Whether the pod is stopped, whatever its containers do."""
+        """Whether the pod has to stop, regardless of the state of its containers."""
         deleting = pod.metadata.deletion_timestamp is not None
         return deleting or self.gone or self.verdict is not None or self.stop_by is not None
 

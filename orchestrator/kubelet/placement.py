@@ -34,7 +34,7 @@ def is_new(pod: Pod) -> bool:
 
 
 def is_unchecked(pod: Pod, *, bound_here: bool) -> bool:
-    """Whether a pod that is new on the node has to be checked. ``bound_here``: also if a scheduler may have done so."""
+    """Whether the kubelet must check that a new pod fits. ``bound_here``: also check pods that a scheduler bound."""
     if pod.status.get("startTime") or pod.deleting or is_terminal(pod):
         return False
     return (bound_here or not pod.status.get("conditions")) and (pod.spec.priority or 0) < CRITICAL_PRIORITY
@@ -53,7 +53,7 @@ class Placement:
         self._read_at = 0.0
 
     async def check(self, new: list[Record], records: Mapping[str, Record]) -> list[tuple[Record, Verdict]]:
-        """The verdicts on those of the ``new`` pods that do not fit beside the others, the first of them first."""
+        """The rejections of the ``new`` pods that do not fit on the node. They are admitted in list order."""
         waiting = {record.uid for record in new}
         beside = [one for one in records.values() if one.uid not in waiting and holds_resources(one)]
         found = []

@@ -19,7 +19,7 @@ MAX_SPECS = 2048
 CONFIG_HASH, CONFIG_MIRROR, CONFIG_SEEN, CONFIG_SOURCE = (
     f"kubernetes.io/config.{name}" for name in ("hash", "mirror", "seen", "source")
 )
-"""The annotations of static pods. Only their mirror pods have the second."""
+"""The annotations of static pods. Only mirror pods have ``CONFIG_MIRROR``."""
 
 
 class View(msgspec.Struct, frozen=True, rename="camel", gc=False):

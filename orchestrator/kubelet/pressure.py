@@ -25,7 +25,7 @@ SIGNALS = {
 """The condition of the Node and the resource of each eviction signal, the most urgent first."""
 EVICTED = "Evicted"
 GRACE_SECONDS = 1.0
-"""What an evicted pod gets to end: the machine cannot wait."""
+"""The grace period of an evicted pod. It is short because the machine needs the resource at once."""
 MEMORY_TAINT = "node.kubernetes.io/memory-pressure"
 
 
@@ -59,7 +59,7 @@ def disk_readings(name: str, disk: Disk | None) -> dict[str, Reading]:
 
 
 def shortages(readings: Mapping[str, Reading], thresholds: Mapping[str, Threshold]) -> Iterator[Shortage]:
-    """The most urgent first."""
+    """The resources that are below their eviction threshold, the most urgent first."""
     for signal, (condition, resource) in SIGNALS.items():
         if signal in readings and signal in thresholds:
             available, capacity = readings[signal]
@@ -72,9 +72,10 @@ def is_critical(record: Record) -> bool:
 
 
 def choose(candidates: Iterable[Candidate], resource: str) -> Candidate | None:
-    """Who uses more than it requests comes first, then the lowest priority, then the largest use beyond the request.
+    """The pod to evict: pods above their request go first, then the lowest priority, then the largest excess.
 
-    Inodes and process ids cannot be requested."""
+    Inodes and process ids cannot be requested.
+    """
 
     def rank(one: Candidate) -> tuple[bool, int, int]:
         spec = one.record.pod().spec

@@ -69,7 +69,10 @@ def has_exec_probes(container: Container) -> bool:
 
 
 def begin(container: Container, started_at: float, *, ready: bool = False, started: bool = False) -> Probing:
-    """The initial state for a container started at ``started_at``. ``ready`` and ``started``: it was so before."""
+    """The initial state for a container started at ``started_at``.
+
+    ``ready`` and ``started`` carry over what was already known about the container.
+    """
     rounds = tuple(
         Round(kind, started_at + probe.initial_delay_seconds)
         for kind in Kind
@@ -113,7 +116,10 @@ def next_at(probing: Probing) -> float | None:
 def answered(
     container: Container, probing: Probing, kind: Kind, *, success: bool, now: float, until: float = 0.0
 ) -> Probing:
-    """The state after a result. If it reaches the threshold, the next probe waits for the guaranteed ``until``."""
+    """The state after a probe result.
+
+    Once the threshold is reached, the next probe is postponed to ``until``, up to which the result is guaranteed.
+    """
     probe = probe_of(container, kind)
     before = next((one for one in probing.rounds if one.kind is kind), None)
     if probe is None or before is None:

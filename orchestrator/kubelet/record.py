@@ -20,14 +20,14 @@ MERGED = frozenset(("allocatedResources", "resources", "extendedResourceClaimSta
 
 
 class StatusUpdate(NamedTuple):
-    """A merge patch, and the encoded status that comes of it."""
+    """A merge patch, and the encoded status that results from applying it."""
 
     patch: Object | Raw
     status: bytes
 
 
 class Record:
-    """Bytes are kept, the decoded view is dropped whenever the pod rests: thousands of nodes share one process."""
+    """Keeps a pod encoded, and drops the decoded view while the pod is idle: thousands of nodes share one process."""
 
     __slots__ = (
         "_pod",
@@ -85,7 +85,7 @@ class Record:
         return f"{self.namespace}/{self.name}"
 
     def pod(self) -> Pod:
-        """The view, decoded when it is not at hand."""
+        """The decoded view of the pod. It is decoded on demand and cached."""
         if self._pod is None:
             self._pod = decode_pod(self.metadata, self.status, self.rest)
         return self._pod
@@ -99,7 +99,7 @@ class Record:
         return join(self.metadata, self.status, self.rest, self.revision)
 
     def take(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> bool:
-        """A new revision of the object; True when it says something that may need work."""
+        """Store a new revision of the object. Returns True if the change may need work."""
         if revision <= self.revision:
             # the event of our own write: its bytes are shared with the other caches of the process
             if revision == self.revision:
@@ -142,5 +142,5 @@ class Record:
 
 
 def _alike(metadata: bytes, before: bytes) -> bool:
-    """Whether two metadata say the same of what a kubelet reads (managedFields change with each write of a status)."""
+    """Whether the metadata that a kubelet reads is equal. Every status write changes ``managedFields``."""
     return decode_metadata(metadata) == decode_metadata(before)

@@ -24,7 +24,7 @@ class Registrations:
 
     def __init__(self) -> None:
         self._context = contextvars.copy_context()
-        # The creator's, so that a message does not carry the trace of the kubelet that finished before.
+        # Messages are sent in the creator's context, so that they do not carry the trace of the previous kubelet.
         self._under_way: dict[Ref[Any], None] = {}
         self._waiting: dict[Ref[Any], None] = {}
 

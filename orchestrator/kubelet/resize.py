@@ -1,7 +1,7 @@
 """In-place resize: what the containers of a pod ask for, what the node has granted, and what they have. Pure.
 
-The spec says what is wanted. A pod whose containers have just that needs no ``Resize``, so only pods that were resized
-and are not there yet have one. After a restart it is read from the pod's status.
+The spec says what is wanted. Only a pod with an unfinished resize has a ``Resize``. After a kubelet restart, the
+``Resize`` is rebuilt from the pod's status.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ def sizes(spec: Spec) -> Sizes:
 
 
 def _within(containers: Sizes, whole: Resources) -> Sizes:
-    """The sizes of a pod that has resources itself."""
+    """The sizes of a pod with pod-level resources. Containers inherit the limits that they do not set."""
     shared = {item: amount for item, amount in (whole.limits or {}).items() if item in COMPUTE}
     each = {name: one for name, one in containers.items() if name != WHOLE}
     found = {name: Resources(one.requests, {**shared, **(one.limits or {})} or None) for name, one in each.items()}
@@ -90,7 +90,7 @@ def _plain(resources: Resources | None) -> Resources:
 
 
 def noticed(held: Resize | None, old: Spec, new: Spec) -> Resize | None:
-    """What is known of the resizes of a pod after its spec has changed from ``old`` to ``new``."""
+    """The pod's resize state after its spec changed from ``old`` to ``new``; None if there is no resize."""
     before = sizes(old)
     if held is None and sizes(new) == before:
         return None
@@ -117,8 +117,8 @@ def restored(pod: Pod) -> Resize | None:
 
 
 def is_done(resize: Resize, running: Iterable[str]) -> bool:
-    """Whether these running containers, and the pod if ``WHOLE`` is among them, have what was granted. The others get
-    it when they start."""
+    """Whether these running containers, and the pod if ``WHOLE`` is among them, have what was granted. Other containers
+    get their new size when they start."""
     return all(resize.actuated.get(name) == resize.allocated.get(name) for name in running)
 
 

@@ -122,7 +122,7 @@ class Resizer:
             self.changed(record, resize, name, may)
 
     async def change_pod(self, record: Record, *, grow: bool) -> None:
-        """Give the running containers together what was granted to the pod; with ``grow``, only what is more."""
+        """Apply the granted pod-level resources; with ``grow``, only the increases."""
         resize, spec = _resize(record), record.pod().spec
         size, before = pod_size(spec, resize.allocated), pod_size(spec, resize.actuated)
         assert isinstance(self._runtime, Resizing), "otherwise nothing is granted"

@@ -98,7 +98,7 @@ def host_ports(pod: Pod, addresses: tuple[str, ...]) -> tuple[HostPort, ...]:
 
 
 def unreachable(ports: Iterable[HostPort], pod: Collection[str]) -> Iterator[str]:
-    """Why host ports lead nowhere, if the kernel takes them to the pod with these addresses."""
+    """A message for each host port that the kernel cannot forward to a pod with the addresses ``pod``."""
     for port in ports:
         place, family = f"{in_url(port.address)}:{port.port}", "IPv6" if ":" in port.address else "IPv4"
         if port.address == "::1":

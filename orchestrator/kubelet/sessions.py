@@ -104,8 +104,8 @@ class ProgramStream:
 class AttachedStream(ProgramStream):
     """The streams of a container's main program.
 
-    As upstream, its exit code is no result of the connection: clients read it in the pod's status, and take another one
-    than 0 for a failure to attach.
+    As in Kubernetes, the session does not report the exit code. Clients read it from the pod's status, and would take a
+    non-zero code for a failure to attach.
     """
 
     async def finish(self) -> int | None:

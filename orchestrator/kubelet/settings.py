@@ -23,7 +23,7 @@ class Threshold(msgspec.Struct, frozen=True):
 
 MEMORY_AVAILABLE, DISK_AVAILABLE, PIDS_AVAILABLE = "memory.available", "nodefs.available", "pid.available"
 EVICTION_HARD = {MEMORY_AVAILABLE: Threshold(100 * 1024**2), DISK_AVAILABLE: Threshold(1024**3)}
-"""Kubernetes begins at a tenth of the disk, which is much on the disk of a developer."""
+"""The default eviction thresholds. Kubernetes' default of 10 % free disk is too much for a developer's machine."""
 
 Stage = tuple[int, float]
 """A step of a node's shutdown: the lowest priority of its pods, and the seconds that they get."""

@@ -1,4 +1,4 @@
-"""Writes what pods became to the API server: everything that waits goes out as one batch, one batch at a time."""
+"""Writes pod statuses to the API server. All pending writes go out as one batch, one batch at a time."""
 
 from __future__ import annotations
 

@@ -49,18 +49,17 @@ HARMLESS: Mapping[str, tuple[Any, ...]] = {
 """Values that ask for nothing, in addition to false, 0 and empty ones."""
 
 INVERTED = ("hostUsers",)
-"""Fields of which false asks for something."""
+"""Fields for which the value false requests a feature."""
 TOKEN_VOLUME = "kube-api-access-"
 """The prefix of the volume that admission adds to every pod."""
 GROUPS = ("containers", "initContainers", "ephemeralContainers")
 
 
 class Support(msgspec.Struct, frozen=True):
-    """The fields that a runtime serves, refuses, or does not enforce, the latter two with the reason.
+    """The pod fields that a runtime supports, refuses or does not enforce. ``refused`` and ``unenforced`` give reasons.
 
-    A pod with a refused field does not start. One with a field that is not enforced runs, because the field only
-    restricts its programs; an Event says so. The latter two win where ``served``, which runtimes may share, has the
-    field as well.
+    A pod with a refused field does not start. A pod with an unenforced field runs and gets an Event, because such a
+    field only restricts its programs. ``refused`` and ``unenforced`` override ``served``, which runtimes may share.
     """
 
     served: tuple[str, ...] = ()

@@ -89,7 +89,7 @@ class Upkeep:
         except RuntimeFailure as failure:
             log.warning("volumes were not refreshed", pod=record.title, reason=failure.message)
             return
-        if why and not record.static:  # Nothing would replace it.
+        if why and not record.static:  # A static pod is not evicted, because nothing would replace it.
             self._evict(record, Verdict(EVICTED, why, GRACE_SECONDS))
 
     async def _relieve(self, records: list[Record]) -> None:

@@ -1,4 +1,4 @@
-"""The kubelet of a simulated node, which lets go of what Stages of KWOK change in its place."""
+"""The kubelet of a simulated node that stops managing the pods and the Node status that KWOK Stages control."""
 
 from __future__ import annotations
 

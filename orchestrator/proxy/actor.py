@@ -75,11 +75,11 @@ class Proxy(Actor):
         pool: Sequence[IPv4Network] = (),
         sockets: ContainerSockets | None = None,
     ) -> None:
-        """``translator`` None: pods connect to the same listeners as programs of this machine.
+        """Without a ``translator``, pods connect to the same listeners as programs of this machine.
 
-        ``addresses`` makes those reachable that Services have from additional ServiceCIDRs, and those that load
-        balancers have from ``pool``: this machine then answers for them in its network. ``sockets`` are those with
-        which the dataplane listens in the network container.
+        ``addresses`` makes Service addresses from additional ServiceCIDRs reachable, and also load balancer addresses
+        from ``pool``, for which this machine then answers in its network. ``sockets`` provides the dataplane's
+        listening sockets in the network container.
         """
         self._sockets = sockets
         self._informers = informers
@@ -98,13 +98,13 @@ class Proxy(Actor):
         self._wanted: dict[str, dict[Front, Portal]] = {}
         """The translations that each Service needs, by ``namespace/name``."""
         self._checks: dict[str, dict[Site, Check]] = {}
-        """The same, for load balancers that ask for the health of a node."""
+        """The ``healthCheckNodePort`` checks that each Service needs, by ``namespace/name``."""
         self._health: HealthChecks | None = None
         self._retrying = False
         self._reported: dict[Front, str] = {}
         """The failures that have an Event already: retries do not repeat it."""
         self._pods: Cache | None = None
-        """Watched once a Service has other endpoints for each node."""
+        """The pod cache. Pods are watched only once a Service's endpoints depend on the client's node."""
         self._dataplane: Dataplane
         self._services: Cache
         self._slices: Cache
@@ -221,7 +221,7 @@ class Proxy(Actor):
             log.warning("cannot answer health checks", address=address, port=port, reason=reason)
 
     async def _translate(self, translator: Translator, desired: dict[Front, Portal]) -> dict[Front, Portal]:
-        """Let the kernel take pods to the endpoints where it can: these, and policies, then see the pods' addresses."""
+        """Have the kernel forward pod traffic where it can, so endpoints and policies see the client pod's address."""
         chosen = [portal for portal in desired.values() if portal.translated]
         try:
             await translator.put(chosen, await self._pods_by_node(chosen))
@@ -235,7 +235,7 @@ class Proxy(Actor):
         return desired
 
     async def _pods_by_node(self, chosen: Iterable[Portal]) -> dict[str, list[str]]:
-        """The addresses of pods, if it depends on the node of a pod where it is sent."""
+        """The pod addresses on each node; empty unless a portal's endpoints depend on the client's node."""
         if not any(portal.near for portal in chosen):
             return {}
         if self._pods is None:

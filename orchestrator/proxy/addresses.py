@@ -98,7 +98,7 @@ class RoutedAddresses:
 
 @lru_cache(REMEMBERED)
 def is_outside(address: str, cidr: str) -> bool:
-    """Whether an address, and not ``None`` of a headless Service, is outside of the range of its IP family."""
+    """Whether an address is outside the range of its IP family. False for ``None``, a headless Service's ClusterIP."""
     version = 6 if ":" in address else 4 if "." in address else 0
     own = [network for network in networks_of(cidr) if network.version == version]
     return bool(own) and ipaddress.ip_address(address) not in own[0]
@@ -114,7 +114,7 @@ def replace_routes(netlink: Any, protocol: int, number: int, *destinations: str)
 
 def own_routes(netlink: Any, protocol: int, number: int) -> list[str]:
     """The destinations of the local routes with this protocol and metric."""
-    found = {  # a kernel without IPv6 answers both questions with the same routes
+    found = {  # removes duplicates: a kernel without IPv6 returns the same routes for both families
         f"{route.get_attr('RTA_DST')}/{route['dst_len']}": None
         for family in (socket.AF_INET, socket.AF_INET6)
         for route in netlink.get_routes(family=family, table=LOCAL_TABLE)

@@ -46,7 +46,7 @@ def _count(addresses: Collection[str]) -> int:
 
 
 class HealthChecks:
-    """Listens at every wanted site."""
+    """Serves the health checks over HTTP at each wanted address and port."""
 
     def __init__(self) -> None:
         self._wanted: Mapping[Site, Check] = {}

@@ -16,7 +16,7 @@ IPV6_FREEBIND = 78
 
 
 def place(address: str, port: int) -> dict[str, Any]:
-    """The arguments with which ``asyncio.start_server`` listens there. Raises ``OSError`` if the port is in use."""
+    """The arguments that make ``asyncio.start_server`` listen at this address. Raises ``OSError`` for a port in use."""
     if ":" in address:
         return {"sock": bound(address, port, socket.SOCK_STREAM)}
     return {"host": address, "port": port}

@@ -44,7 +44,10 @@ def inner(found: Sequence[Candidate], local: bool, place: Place, zones: Mapping[
 
 
 def outer(found: Sequence[Candidate], spec: Object, address: str, place: Place) -> tuple[Endpoint, ...]:
-    """The endpoints behind a NodePort or external address, where the node decides that has it."""
+    """The endpoints behind a NodePort or external address.
+
+    With ``externalTrafficPolicy: Local``, only the endpoints on the node that has ``address`` count.
+    """
     if spec.get("externalTrafficPolicy") != "Local":
         return usable(found)
     return usable(at(found, address, place))

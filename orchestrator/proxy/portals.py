@@ -22,7 +22,7 @@ FOREIGN = frozenset(("service.kubernetes.io/service-proxy-name", "service.kubern
 AFFINITY_SECONDS = 10_800
 """Kubernetes' default timeout of ``sessionAffinity: ClientIP``."""
 REMEMBERED = 16_384
-"""Addresses whose kind is remembered."""
+"""The number of results that ``_is_routable`` caches."""
 FORWARDED = ("TCP", "UDP")
 """The protocols that have a forwarder. SCTP has none: only the kernel takes it to the endpoints, and only for pods."""
 
@@ -105,7 +105,7 @@ def _outside(service: Object, port: Object, place: Place) -> Iterator[tuple[str,
 
 
 def _replaced(service: Object, port: Object) -> dict[str, int]:
-    """The loopback addresses of Podium's own load balancer at which the status names another port for ``port``."""
+    """For each loopback address of Podium's load balancer, the port that the status gives instead of ``port``."""
     spec = service["spec"]
     if spec.get("loadBalancerClass"):
         return {}

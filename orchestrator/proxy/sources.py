@@ -15,7 +15,7 @@ from orchestrator.proxy.nearness import Place
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 REMEMBERED = 1024
-"""Portals whose networks are remembered."""
+"""The number of results that ``_networks`` caches."""
 
 
 def sources(service: Object, address: str, place: Place) -> tuple[str, ...]:
@@ -36,7 +36,7 @@ def sources(service: Object, address: str, place: Place) -> tuple[str, ...]:
         return ()
     own = _addresses((*place.node_addresses, *(held for _, held in place.nodes if held)))
     if any(one in network for one in own for network in allowed):
-        # A program of the node has the load balancer's address as its own when it connects to it.
+        # When a program on the node connects to the load balancer's address, that is also its source address.
         allowed += [ipaddress.ip_network(one) for one in balancers]
     return tuple(str(one) for one in ipaddress.collapse_addresses(allowed))  # type: ignore[type-var]
 

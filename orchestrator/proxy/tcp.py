@@ -38,7 +38,10 @@ class TcpPortal:
         return len(self._connections)
 
     async def open(self, own: socket.socket | None = None) -> None:
-        """``own`` is bound to the front already. Raises ``OSError`` if the address is not local or in use."""
+        """Start listening. ``own``, if given, is a socket that is already bound to the portal's address and port.
+
+        Raises ``OSError`` if the address is not local or is in use.
+        """
         front = self.balancer.portal.front
         at = place(front.address, front.port) if own is None else {"sock": own}
         self._server = await asyncio.start_server(self._accept, **at, backlog=BACKLOG, limit=COPY_BYTES)

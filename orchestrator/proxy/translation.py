@@ -8,11 +8,11 @@ to the listeners of the userspace dataplane, as pods do for portals that are not
 | ``fronts`` | map | where to go for each address and port |
 | ``choose/N`` | chain | one of N endpoints, at random |
 | ``at/I`` | chain, map | the endpoint with the number I of each address and port |
-| ``own/I`` | set | the pods that this endpoint is itself |
+| ``own/I`` | set | detects a client pod that is itself endpoint I |
 | ``service/...`` | chain | a Service with session affinity, or whose endpoints or admission depend on the client |
 | ``pods/NODE`` | set | the addresses of a node's pods, where they matter |
 
-So a usual Service has no chain of its own: the kernel takes elements of maps much faster. The names for IPv6 begin with
+So a usual Service has no chain of its own: the kernel loads map elements much faster. The names for IPv6 begin with
 ``six/``.
 """
 
@@ -138,7 +138,10 @@ def _in_name(address: str) -> str:
 
 @lru_cache(REMEMBERED)
 def _chains(portal: Portal) -> Chains:
-    """The chains of a Service of its own. Packets of pods whose node has no endpoint are dropped, as by kube-proxy."""
+    """The chains of a Service that needs its own.
+
+    As in kube-proxy, packets from pods whose node has no endpoint are dropped.
+    """
     name = _name(portal)
     keyword, _, prefix = _family(portal)
     nodes = tuple(

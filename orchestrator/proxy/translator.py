@@ -29,7 +29,7 @@ class PodTranslator:
 
         Raises ``RulesError``, and then pods need listeners.
         """
-        # The answers of a pod on the same bridge must pass the rules too, or the client gets them from a stranger.
+        # Replies from a pod on the same bridge must pass the rules too, or they arrive with the wrong source address.
         # Other endpoints may be behind a bridge of the user, which stays as it is.
         self._bridges.expose(one.address for portal in portals for one in portal.endpoints if one.pod)
         await self._table.put(translation(portals, pods))

@@ -39,7 +39,7 @@ class UdpPortal(asyncio.DatagramProtocol):
         return len(self._sessions)
 
     async def open(self, own: socket.socket | None = None) -> None:
-        """``own`` is bound to the front already."""
+        """Start listening. ``own``, if given, is a socket that is already bound to the portal's address and port."""
         front = self.balancer.portal.front
         loop = asyncio.get_running_loop()
         if ":" in front.address:

@@ -21,7 +21,7 @@ _FORWARDERS: dict[str, type[TcpPortal] | type[UdpPortal]] = {"TCP": TcpPortal, "
 
 
 class UserspaceDataplane:
-    """``now`` returns monotonic seconds, for session affinity. ``sockets`` has addresses that this machine has not."""
+    """``now`` returns monotonic seconds, for session affinity. ``sockets`` binds addresses in the network container."""
 
     def __init__(
         self, random_: random.Random, now: Callable[[], float], sockets: ContainerSockets | None = None
@@ -50,7 +50,7 @@ class UserspaceDataplane:
         return failures
 
     async def _bound(self, front: Front) -> socket.socket | None:
-        """None: the address is one of this machine. Raises ``OSError``."""
+        """A socket bound in the network container; None if the address belongs to this machine. Raises ``OSError``."""
         if self._sockets is None or not self._sockets.has(front.address):
             return None
         kind = socket.SOCK_STREAM if front.protocol == "TCP" else socket.SOCK_DGRAM

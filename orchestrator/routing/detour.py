@@ -35,7 +35,7 @@ class Detour:
             delattr(self._loop, name)
 
     async def sock_connect(self, sock: socket.socket, address: Any) -> None:
-        """The caller's socket becomes one of the container."""
+        """Connect ``sock``. For an address in ``network``, first replace it with a socket of the network container."""
         if sock.family == socket.AF_INET and self._has(address[0]):
             with await self._sockets.create(sock.type) as inside:
                 os.dup2(inside.fileno(), sock.fileno(), inheritable=False)

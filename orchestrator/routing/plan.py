@@ -72,10 +72,13 @@ def _network(text: str) -> Network | None:
 
 
 def hardware_address(pods: str) -> str:
-    """The MAC address of the tunnel's end at the machine with this range. All derive the same, so nobody has to ask."""
+    """The MAC address of the tunnel endpoint on the machine with this pod range.
+
+    Every machine derives the same address, so no lookup is needed.
+    """
     return "0a:7e:" + ":".join(f"{byte:02x}" for byte in ipaddress.IPv4Network(pods)[0].packed)
 
 
 def link_address(pods: str) -> str:
-    """The same for the IPv6 address by which routes name the tunnel's end."""
+    """The link-local IPv6 address of the tunnel endpoint, derived from the pod range. Routes point to it."""
     return str(ipaddress.IPv6Address((0xFE80 << 112) | int(ipaddress.IPv4Network(pods)[0])))

@@ -11,7 +11,7 @@ from multidict import CIMultiDict
 
 
 class Body:
-    """An asynchronous iterator of pieces. ``read`` learns how many bytes were taken, so that the peer may send more."""
+    """An asynchronous iterator of chunks. It calls ``read`` with the number of bytes consumed, for flow control."""
 
     def __init__(self, read: Callable[[int], None]) -> None:
         self._read = read
@@ -49,7 +49,7 @@ class Body:
         return data
 
     def iter_any(self) -> Self:
-        """The method of aiohttp's bodies."""
+        """Provided for compatibility with aiohttp's ``StreamReader``."""
         return self
 
     def __aiter__(self) -> Self:

@@ -29,7 +29,7 @@ Content = AsyncIterable[bytes] | bytes
 
 
 class Response:
-    """``content`` has the trailers after its last piece. Leaving the context gives up what is still on its way."""
+    """``content`` has the trailers after its last chunk. Leaving the context cancels any unfinished transfer."""
 
     def __init__(self, stream: Stream, headers: Headers, sending: asyncio.Task[None] | None) -> None:
         self.status = int(dict(headers)[b":status"])
@@ -76,7 +76,7 @@ class ClientConnection(Connection):
             self._closing.cancel()
 
     def data_received(self, data: bytes) -> None:
-        if not self.ready.done() and data.startswith(b"HTTP/1"):  # to h2, this is the begin of a long frame
+        if not self.ready.done() and data.startswith(b"HTTP/1"):  # h2 would take this for the start of a long frame
             self.ready.set_exception(NotHttp2("it does not speak HTTP/2"))
             self.transport.abort()
             return

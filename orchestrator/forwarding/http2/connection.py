@@ -31,9 +31,11 @@ STREAM_WINDOW = 256 * 1024
 """Bytes that a peer may send in one stream before they are read."""
 CONNECTION_WINDOW = 1024 * 1024
 MAX_UNREAD = 8 * 1024 * 1024
-"""Unread bytes of all streams, from which on the peer has to wait. Below it a slow stream does not stop the others."""
+"""The peer has to wait once all streams together have this many unread bytes. Below this limit, a slow stream does not
+block the others."""
 MAX_UNSENT = 4 * 1024 * 1024
-"""Bytes that wait for the peer to read them. Senders of data stop much earlier, so these are answers to its frames."""
+"""The connection is aborted when its write buffer exceeds this size. Senders of data pause much earlier, so only
+replies to the peer's frames can fill it."""
 MAX_UNFINISHED = 2 * 1024 * 1024
 """Maximum number of bytes received without completing a message. The headers of a request may have 1 MB."""
 FLUSH_BYTES = 64 * 1024
@@ -66,7 +68,7 @@ class Stream:
         self.on_fail: Callable[[], object] | None = None
         """Called when the peer or the connection ends the stream early."""
         self._owed = 0
-        """Bytes that were read, and of which the peer has not been told."""
+        """Bytes that were consumed but not yet returned to the peer's flow control window."""
         self._waiter: asyncio.Future[None] | None = None
 
     def read(self, size: int) -> None:

@@ -38,7 +38,7 @@ log = Log(name="orchestrator.http2")
 
 
 class Exchange:
-    """What aiohttp knows of the connection of a request. Closing it ends the stream alone."""
+    """Presents one HTTP/2 stream to aiohttp as if it were a connection. Closing it ends only that stream."""
 
     def __init__(self, stream: Stream, transport: asyncio.Transport) -> None:
         self.stream = stream
@@ -95,7 +95,7 @@ class Writer(AbstractStreamWriter):
         raise NotImplementedError("responses are passed on as they are")
 
     def enable_chunking(self) -> None:
-        """Frames have a length."""
+        """Does nothing: HTTP/2 frames carry their length, so chunked encoding is not needed."""
 
 
 class ServerConnection(Connection):

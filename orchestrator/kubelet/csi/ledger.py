@@ -34,7 +34,10 @@ class Mounted(msgspec.Struct, frozen=True):
 
 
 class Ledger(msgspec.Struct):
-    """``pods`` by UID and the volume's name in the pod. Entries precede the mount and outlive it."""
+    """``pods`` has the mounts by pod UID and volume name.
+
+    An entry is added before mounting and removed after unmounting.
+    """
 
     pods: dict[str, dict[str, Mounted]] = {}
 
@@ -53,7 +56,7 @@ class Ledger(msgspec.Struct):
             self.pods.pop(uid, None)
 
     def is_shared(self, uid: str, name: str, device: tuple[str, str]) -> bool:
-        """Whether another volume of a pod is the same one."""
+        """Whether any other pod volume on this node uses the same CSI volume, ``device``."""
         return any(one.device == device and (other, volume) != (uid, name) for other, volume, one in self.entries())
 
     def in_use(self) -> list[str]:

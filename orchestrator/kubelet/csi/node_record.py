@@ -88,7 +88,7 @@ def driver_entry(driver: str, node_id: str, topology: dict[str, str], limit: int
 
 
 def node_ids(node: Object, change: Callable[[dict[str, str]], dict[str, str]]) -> Object:
-    """The metadata that changes the names of a node at its drivers."""
+    """The metadata patch that applies ``change`` to the annotation with the node's ID for each CSI driver."""
     text = (node["metadata"].get("annotations") or {}).get(NODE_IDS)
     ids = change(json.loads(text) if text else {})
     return {"annotations": {NODE_IDS: json.dumps(ids, separators=(",", ":"), sort_keys=True) if ids else None}}

@@ -75,7 +75,7 @@ class CsiVolumes:
         self._staged: set[tuple[str, str]] = set()
         self._locks: dict[tuple[str, str], asyncio.Lock] = {}
         self._told: list[str] = []
-        """The volumes in use that the Node names."""
+        """The list that was last written to the Node's ``volumesInUse``."""
         self._releases: dict[str, asyncio.Task[None]] = {}
         self._upkeep: dict[Key, asyncio.Task[None]] = {}
         self._sweep: asyncio.Task[None] | None = None
@@ -327,7 +327,7 @@ class CsiVolumes:
                 one.rmdir() if one.is_dir() else one.unlink()
 
     async def _tell_use(self) -> None:
-        """Keep ``volumesInUse`` of the Node current, for which the detaching of volumes waits."""
+        """Update the Node's ``volumesInUse``. A volume is not detached while it is listed there."""
         volumes = self._ledger.in_use()
         if volumes == self._told:
             return

@@ -19,7 +19,8 @@ class Grant(msgspec.Struct, frozen=True):
 
 
 class Ledger(msgspec.Struct):
-    """``grants`` by pod UID, container and resource. ``resources`` had a plugin once, so they are never ignored."""
+    """``grants`` is keyed by pod UID, container and resource. ``resources`` lists every resource that has ever had a
+    plugin, so that requests for it are not ignored while the plugin is down."""
 
     grants: dict[str, dict[str, dict[str, Grant]]] = {}
     resources: list[str] = []

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 VERSION = "v1beta1"
 SOCKET = "kubelet.sock"
 USUAL_FOLDER = Path("/var/lib/kubelet/device-plugins")
-"""Where plugins look for the socket. Pods that mount this directory get that of their node."""
+"""Where plugins look for the socket. A pod that mounts this path gets its own node's plugin directory instead."""
 REQUEST_SECONDS = 30.0
 FAILED = "UnexpectedAdmissionError"
 

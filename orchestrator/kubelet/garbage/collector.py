@@ -126,8 +126,12 @@ class ImageCollector:
         return 100 - 100 * disk.available_bytes / disk.capacity_bytes if disk and disk.capacity_bytes else -1.0
 
     async def _candidates(self) -> list[tuple[Image, Pulled]]:
-        """The cluster's own images, the least recently used first. Those that are gone or adopted are forgotten."""
-        entries = dict(self.pulled.entries)  # A later pull may be missing in the list.
+        """The images that the cluster pulled, least recently used first.
+
+        Drops the entries of images that are gone or that somebody else has tagged.
+        """
+        # Copied first: an image that is pulled later may be missing from the listing.
+        entries = dict(self.pulled.entries)
         store, listed = await self._store.image_store(), await self._listed()
         found = []
         for image_id, entry in entries.items():
@@ -140,7 +144,7 @@ class ImageCollector:
         return sorted(found, key=lambda pair: (pair[1].used_at, pair[1].pulled_at))
 
     async def _delete(self, image: Image, entry: Pulled) -> bool:
-        """False if the image is too young or in use. The runtime refuses one that a foreign container has."""
+        """Delete an image; False if it is too recent or in use. The runtime refuses if a foreign container uses it."""
         now = self._clock.time()
         if now - entry.pulled_at < self._policy.min_age_seconds or now - entry.used_at < RECENT_SECONDS:
             return False

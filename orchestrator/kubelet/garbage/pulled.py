@@ -1,4 +1,4 @@
-"""The record of the images that a cluster has pulled. Only these may be deleted: the runtime has its user's too."""
+"""Records the images that a cluster has pulled. Only these may be deleted: the runtime also holds the user's images."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ log = Log(name="orchestrator.kubelet")
 
 
 class Pulled(msgspec.Struct):
-    """An image that ``store`` did not have before a pull. ``names`` came with pulls. Times are in Unix seconds."""
+    """An image that ``store`` did not have before a pull. ``names`` are those that pulls gave it.
+
+    Times are in Unix seconds.
+    """
 
     store: str
     names: set[str]
@@ -25,7 +28,10 @@ class Pulled(msgspec.Struct):
     used_at: float
 
     def owns(self, image: Image) -> bool:
-        """False if somebody else has given the image a name. One that loses its tag is listed by its digest."""
+        """False if somebody else has tagged the image.
+
+        An image that lost its tag is listed by its digest, and still counts as ours.
+        """
         repositories = {_repository(name) for name in self.names}
         return all(name in self.names or ("@" in name and _repository(name) in repositories) for name in image.names)
 
@@ -59,7 +65,7 @@ class PulledImages:
                 self.save()
 
     def save(self) -> None:
-        """A full disk is no error: it is the time to delete images."""
+        """Write the file. A failure is only logged, because image deletion must continue when the disk is full."""
         draft = self._file.with_suffix(".tmp")
         try:
             draft.write_bytes(msgspec.json.encode(self.entries))

@@ -15,10 +15,10 @@ log = Log(name="orchestrator.kubelet")
 
 
 async def remove_remains(records: Iterable[Record], runtime: Runtime, materials: Materials) -> bool:
-    """Returns whether one of these pods had any.
+    """Remove the containers, logs and local volumes of ended pods. Returns whether anything was removed.
 
-    Only a pod whose last status is stored loses them. That of a static pod never is: without its containers, the next
-    kubelet would run it again.
+    Only pods whose final status is stored are cleaned up. Static pods never are: without their containers, the next
+    kubelet would run them again.
     """
     removed = False
     for record in records:

@@ -41,7 +41,7 @@ class Behaviour(msgspec.Struct, frozen=True):
     """Age from which liveness probes fail. None: never."""
     cpu_millis: float = 1.0
     memory_bytes: int = 16 * 1024 * 1024
-    """Above the container's limit it is killed, a second after its start."""
+    """If this exceeds the container's memory limit, the container is OOM-killed one second after its start."""
     cpu_curve: Curve | None = None
     """Replaces ``cpu_millis`` by a function of the container's age and the wall time, both in seconds."""
     memory_curve: Curve | None = None

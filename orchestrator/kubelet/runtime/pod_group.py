@@ -18,7 +18,7 @@ from orchestrator.kubelet.runtime.runtime import ContainerSize
 ROOT = Path("/sys/fs/cgroup")
 FOLDER = "podium"
 UNIFIED = "cgroup.controllers"
-"""The file by which version 2 is known."""
+"""This file exists only with cgroup v2."""
 CONTROLLERS = ("cpu", "memory")
 MAX_SHARES = 262_142
 MAX_WEIGHT = 9999

@@ -319,7 +319,7 @@ class Logins(msgspec.Struct, frozen=True):
 FindLogins = Callable[[str], Awaitable[Logins]]
 """Finds the credentials for the name of an image."""
 EnsureImage = Callable[[str, str, FindLogins | None], Awaitable[str]]
-"""``Runtime.ensure_image``, or what stands in front of it."""
+"""``Runtime.ensure_image``, or a wrapper around it."""
 
 
 @runtime_checkable
@@ -351,7 +351,7 @@ class Runtime(Protocol):
     waits: bool
     """Whether operations may take time. If not, the kubelet calls them in its handler, without a task for each pod."""
     starts: asyncio.Semaphore | None
-    """Held while a sandbox or container is started; None: without a bound."""
+    """Limits how many sandboxes and containers start at once; None means no limit."""
     support: Support
     """Which fields of a pod spec it supports."""
     problem: str

@@ -90,7 +90,7 @@ class SimulatedRuntime:
     )
 
     support = Support(served=("",))
-    """Everything: there are no programs that could miss something."""
+    """All pod fields count as supported, because no real program depends on them."""
 
     def __init__(self, world: SimulatedWorld, machine: Machine = DEFAULT_MACHINE, clock: Clock | None = None) -> None:
         self._clock = clock or world.clock
@@ -100,7 +100,7 @@ class SimulatedRuntime:
         self._machine = machine
         self._pods: dict[str, RuntimePod] = {}
         self.range = world.next_range() if world.dual_stack else None
-        """The addresses of the node's pods. None: those of all nodes are of one range."""
+        """The address range of the node's pods. None if all nodes share one range."""
         self._turn = 0
         self._notify: Notify = _ignore
         self._labels, self._stages, self._plays, self._used = world.labels, world.stages, world.playing, world.used

@@ -118,7 +118,7 @@ class Manifests:
             raise ValueError(str(errors[0]))
         if resource := self._find_reference(pod):
             raise ValueError(f"static pods may not reference {resource}")
-        # From the pod as it was written, so that neither a comment nor a new default of an upgrade restarts it.
+        # The uid hashes the parsed manifest without defaults, so neither a comment nor a new default restarts the pod.
         text = msgspec.json.encode([self._node, document], order="sorted")
         uid = pod["metadata"]["uid"] = hashlib.sha256(text).hexdigest()[:UID_DIGITS]
         pod["metadata"]["annotations"] |= {CONFIG_HASH: uid, CONFIG_SOURCE: "file"}
@@ -126,7 +126,7 @@ class Manifests:
 
 
 def is_static_uid(uid: str) -> bool:
-    """Those of the API server have hyphens."""
+    """Whether this is the uid of a static pod. The uids that the API server assigns contain hyphens."""
     return len(uid) == UID_DIGITS and uid.isalnum()
 
 
@@ -135,7 +135,7 @@ def _is_manifest(path: Path) -> bool:
 
 
 def _documents(text: bytes) -> Iterator[Any]:
-    """With the items of a list in its place. Raises ``ValueError``."""
+    """The documents in a manifest file, with each ``List`` replaced by its items. Raises ``ValueError``."""
     if len(text) > MAX_FILE_BYTES:
         raise ValueError(f"expected at most {MAX_FILE_BYTES} bytes")
     try:
@@ -151,7 +151,7 @@ def _documents(text: bytes) -> Iterator[Any]:
 
 
 def _on_node(given: Object, node: str) -> Object:
-    """A copy for this node, without what the server adds to a pod, which a file of ``kubectl get -o yaml`` has."""
+    """A copy of the pod for this node, without server-set fields such as those that ``kubectl get -o yaml`` prints."""
     given = msgspec.json.decode(msgspec.json.encode(given))
     meta, spec = given.get("metadata") or {}, given.get("spec") or {}
     if not meta.get("name"):

@@ -122,7 +122,7 @@ class Mirrors:
         except TransportError:
             return False  # The heartbeat reports that the server is away.
         except StatusError as refusal:
-            # A conflict passes with the next watch event.
+            # A conflict is not reported: the next watch event resolves it.
             if refusal.code != 409 and self._refusals.get(title) != refusal.message:
                 self._refusals[title] = refusal.message
                 log.warning("a mirror pod was not written", pod=title, reason=refusal.message)
@@ -156,7 +156,7 @@ class Mirrors:
         self.seen(Record(parts.metadata, parts.status, parts.rest, revision, self._clock.time()))
 
     async def _delete(self, mirror: Record) -> None:
-        """Its watch event leads to the next step. Finalizers can delay that."""
+        """Delete a mirror pod. The watch event of the deletion triggers the next step; finalizers can delay it."""
         if mirror.pod().metadata.deletion_grace_period_seconds == 0:
             return
         try:
@@ -184,7 +184,9 @@ class Mirrors:
             if refusal.code == 404:
                 self._forget(mirror)
             elif refusal.code == 422 and "containerStatuses" in held.status:
-                await self._delete(mirror)  # Its status is of an earlier run, whose containers may not run again.
+                # The mirror's status is from an earlier run, and the API server does not let those containers run
+                # again.
+                await self._delete(mirror)
             else:
                 raise
         else:
@@ -196,7 +198,7 @@ class Mirrors:
 
 
 def _hash(mirror: Record) -> str:
-    """The uid of its static pod."""
+    """The uid of the static pod that this mirror pod represents."""
     return (mirror.pod().metadata.annotations or {})[CONFIG_MIRROR]
 
 

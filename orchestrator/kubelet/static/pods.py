@@ -95,7 +95,7 @@ class StaticPods:
         return new, ending
 
     def keep_status(self, record: Record) -> None:
-        """Store what the pod has become, as the API server would. A finished one makes room for its successor."""
+        """Store a static pod's status locally, as the API server would. Drop a finished pod so its successor starts."""
         if record.finished:
             if self._records.get(record.title) is record:
                 del self._records[record.title]

@@ -46,7 +46,7 @@ class ImageVolumes:
             await asyncio.to_thread(_link, link, files)
 
     async def _unpack(self, runtime: Unpacking, image: str, files: Path) -> None:
-        """Unpack an image. Its directory gets its name last, so that one with a name is complete."""
+        """Unpack an image into a temporary directory and then rename it, so that ``files`` is never incomplete."""
         draft = files.with_name(f".{files.name}")
         await self._remove(draft)
         draft.mkdir(parents=True)

@@ -19,7 +19,7 @@ from orchestrator.kubelet.volumes.readers import Readers, readers_of
 from orchestrator.kubelet.volumes.sources import Sources, claim_name
 
 KINDS = ("csi", "nfs", "persistentVolumeClaim", "ephemeral")
-"""Volumes of a pod that may be of this sort."""
+"""The volume types that may be backed by a CSI driver or an NFS server."""
 
 
 class Mounts:
@@ -32,7 +32,7 @@ class Mounts:
         self._nfs = NfsVolumes(root)
 
     async def prepare(self, pod: Pod, volume: Object, readers: Readers) -> bool:
-        """Mount a volume of a pod. False if it is of another sort. Raises ``RuntimeFailure``."""
+        """Mount a volume of a pod. False if it is neither a CSI nor an NFS volume. Raises ``RuntimeFailure``."""
         wanted = await self._wanted(pod, volume)
         match wanted:
             case Wanted():
@@ -43,7 +43,7 @@ class Mounts:
         return wanted is not None
 
     async def find(self, pod: Pod, spec: Object, volume: Object) -> Path | None:
-        """Where a volume is mounted; None if it is of another sort. Raises ``RuntimeFailure`` if it does not answer."""
+        """The mount point of a CSI or NFS volume, else None. Raises ``RuntimeFailure`` if the mount does not answer."""
         wanted = await self._wanted(pod, volume)
         if wanted is None:
             return None
@@ -53,7 +53,7 @@ class Mounts:
         return await self._drivers().find(pod.uid, wanted)
 
     async def usage(self, pod: Pod, volume: Object) -> Disk | None:
-        """The usage of a mounted volume; None if it is of another sort. Raises ``RuntimeFailure`` and ``OSError``."""
+        """The usage of a mounted CSI or NFS volume, else None. Raises ``RuntimeFailure`` and ``OSError``."""
         wanted = await self._wanted(pod, volume)
         match wanted:
             case Wanted():

@@ -19,13 +19,16 @@ FOLDER = stat.S_ISGID | 0o110
 """Added to the mode of directories, so that new files inherit the group."""
 
 Regroup = Callable[[Path, int, bool], Awaitable[None]]
-"""Does for a directory, a group and ``read_only`` what ``own`` was not permitted to do, through a container engine."""
+"""Applies ``fsGroup`` through a container engine where ``own`` lacks permission.
+
+Its arguments are the directory, the group and ``read_only``.
+"""
 
 
 def own(root: Path, group: int, *, read_only: bool) -> None:
     """Give everything below ``root`` to ``group``, and last ``root`` itself, so that its mode proves completion."""
     root = root.resolve()
-    # Descriptors cannot be led elsewhere by a program that replaces a directory with a link meanwhile.
+    # Directory descriptors keep the walk safe if a program replaces a directory with a symbolic link meanwhile.
     for _, folders, files, folder in os.fwalk(root, topdown=False):
         for name in (*files, *folders):
             with contextlib.suppress(FileNotFoundError):

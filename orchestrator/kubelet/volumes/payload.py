@@ -76,7 +76,7 @@ def _certificate(body: Object, found: Credential, mode: int, readers: Readers) -
 
 
 def _credential(content: bytes, mode: int, readers: Readers) -> File:
-    """A file for the known user or group of the pod alone, if there is one."""
+    """A credential file. If the pod has a known user or group, only they may read it; otherwise ``mode`` applies."""
     private = readers.user is not None or readers.group is not None
     return File(content, TOKEN_MODE if private else mode, readers.user)
 

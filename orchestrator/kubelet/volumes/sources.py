@@ -83,7 +83,7 @@ class Sources:
         }
 
     async def claim(self, namespace: str, name: str) -> Object | None:
-        """A claim. Until it is bound, it is not taken from the cache, because that should happen soon."""
+        """A PersistentVolumeClaim. An unbound claim is not served from the cache, because it should be bound soon."""
         key = (PERSISTENTVOLUMECLAIMS.resource, namespace, name)
         _, held = self._objects.get(key, (0.0, None))
         if held is None or held.get("status", {}).get("phase") != "Bound":

@@ -136,7 +136,7 @@ class Volumes:
         return await asyncio.to_thread(disk_usage, await self.find(pod, spec, volume["name"]))
 
     def _host_path(self, volume: Object) -> str:
-        """The path on this machine. Some directories of the kubelet are those of the node."""
+        """The real path of a hostPath volume. The kubelet's plugin and CSI paths map to this node's directories."""
         path: str = volume["hostPath"]["path"]
         if self._plugins is not None and Path(path) == USUAL_FOLDER:
             return str(self._plugins)
@@ -176,7 +176,7 @@ def mount_failure(volume: str, failure: RuntimeFailure | OSError) -> RuntimeFail
 
 
 def _make_empty(folder: Path, group: int | None) -> None:
-    """Create a directory that anybody may use. It gets its name last, so that one with a name is complete."""
+    """Create a world-writable directory under a temporary name and rename it, so ``folder`` is never half set up."""
     if folder.exists():
         return
     draft = folder.with_name(f".{folder.name}")

@@ -32,7 +32,10 @@ async def load(commands: str) -> None:
 
 
 async def _run(commands: str) -> None:
-    """Raises ``RulesError``, perhaps because the library has executed the commands. The table is replaced then."""
+    """Run the commands with the ``nft`` program. Raises ``RulesError``.
+
+    They may fail because the library process executed them before it ended. ``Table`` then replaces the whole table.
+    """
     try:
         process = await asyncio.create_subprocess_exec(
             shutil.which(PROGRAM) or PROGRAM,
@@ -41,7 +44,7 @@ async def _run(commands: str) -> None:
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.DEVNULL,
             stderr=asyncio.subprocess.PIPE,
-            close_fds=False,  # exec closes them; to do it one by one holds up a daemon with many sockets
+            close_fds=False,  # exec closes them anyway; closing them one by one stalls a daemon with many sockets
         )
     except OSError as error:
         raise RulesError(f"{PROGRAM}: {error.strerror}") from error

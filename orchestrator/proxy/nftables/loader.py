@@ -10,7 +10,7 @@ from orchestrator.proxy.nftables import worker
 
 
 class Loader:
-    """Blocking: call it in a thread. The process ends with this one, whose end closes the pipe."""
+    """Blocking: call it in a thread. The worker process exits when this process does, because its pipe closes."""
 
     def __init__(self) -> None:
         self._process: subprocess.Popen[bytes] | None = None

@@ -1,8 +1,8 @@
 """Executes the commands of a daemon with the library of ``nft``. Run as a script; it ends with its standard input.
 
-A change takes the library a millisecond, and the program ``nft`` twenty to start. The library needs a process of its
-own: it ends one that has more than 1,024 open files. Each message is a length of four bytes and a text: commands in one
-direction, and in the other why they were refused, or nothing.
+The library applies a change in 1 ms, whereas the ``nft`` program takes 20 ms to start. The library needs its own
+process, because it terminates a process that has more than 1,024 open files. Each message is a four-byte length and a
+text. A request contains commands; the reply contains the error, or is empty on success.
 """
 
 from __future__ import annotations

@@ -90,7 +90,7 @@ class Client:
     async def send(
         self, path: str, requests: AsyncIterator[Any], last: Any, *, reason: str, metadata: Mapping[str, str]
     ) -> None:
-        """Call a method that takes a stream of requests and answers each. ``last`` follows the others."""
+        """Call a bidirectional streaming method that answers each request. ``last`` is sent after ``requests``."""
         with self._translated(reason):
             method = StreamStreamMethod(self._channel, path, type(last), api.Empty)
             async with method.open(metadata=dict(metadata)) as stream:

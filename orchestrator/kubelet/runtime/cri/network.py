@@ -111,7 +111,7 @@ def _is_installed(folders: Folders, name: str) -> bool:
 
 
 def _network_in(text: str) -> ipaddress.IPv4Network:
-    """The range of a configuration of ours, which the bridge has already."""
+    """The subnet in a CNI configuration that Podium wrote. The bridge already uses it."""
     return ipaddress.IPv4Network(json.loads(text)["plugins"][0]["ipam"]["ranges"][0][0]["subnet"])
 
 

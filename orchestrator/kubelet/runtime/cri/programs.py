@@ -18,7 +18,7 @@ TICK_SECONDS = 1 / os.sysconf("SC_CLK_TCK")
 
 
 def now() -> float:
-    """The time in which the kernel tells the start of processes."""
+    """Seconds since boot, by the clock that the kernel uses for the start times of processes."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 

@@ -122,7 +122,7 @@ class CriRuntime:
         policy = status.features.supplemental_groups_policy
         self.support = support_of(groups_policy=policy, pod_limits=self._limits_pods)
         for listed in await self._view.containers():
-            if listed.state == api.CREATED:  # The daemon died before it could start it.
+            if listed.state == api.CREATED:  # The daemon died between creating this container and starting it.
                 await self.remove_container(listed.id)
         if self._watcher is None:
             self._watcher = Watcher(self._client, self._view, notify, self._check)
@@ -300,7 +300,10 @@ class CriRuntime:
         return made.container_id
 
     async def _set_user(self, request: api.ContainerConfig, config: ContainerConfig) -> None:
-        """Name the image's user, without which CRI takes no group. Raises ``RuntimeFailure`` if it must not be root."""
+        """Set the image's user in the request, because CRI accepts a group only together with a user.
+
+        Raises ``RuntimeFailure`` if the user violates ``runAsNonRoot``.
+        """
         user = await images.user_of(self._client, config.image_id)
         if config.non_root:
             check_non_root(user, config.name)

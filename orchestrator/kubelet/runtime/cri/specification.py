@@ -82,7 +82,8 @@ def _namespaces(sharing: Sharing, *, host_network: bool, target: str = "") -> ap
 def container_config(
     sandbox: api.SandboxConfig, config: ContainerConfig, *, message_file: str, seccomp_file: str, target: str
 ) -> api.ContainerConfig:
-    """``seccomp_file`` has the seccomp profile, if there is one. ``target`` is the runtime's id of the target."""
+    """``seccomp_file`` has the seccomp profile, if there is one. ``target`` is the runtime's id of the container that
+    an ephemeral container targets."""
     marks = {name: sandbox.labels[name] for name in (OWNER, POD_UID, POD_NAME, POD_NAMESPACE)}
     notes = {
         IMAGE_NAME: config.image,

@@ -25,7 +25,7 @@ SETTLE_SECONDS = (0.0, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0)
 LIVE = int(api.RUNNING)
 """The state of a container that runs, also used for sandboxes."""
 NEW, MISSED = -1, -2
-"""The states of what no comparison has found yet, or one has missed."""
+"""Placeholder states of a container or sandbox: added since the last comparison, or absent from one comparison."""
 
 log = Log(name="orchestrator.kubelet")
 
@@ -112,7 +112,7 @@ class Watcher:
         except RuntimeFailure:
             return  # ``check`` has reported it.
         before = self._states
-        # What was made while the runtime answered is not in its lists yet. Later it is, or it was removed again.
+        # An object created during the list call may be missing from it, so it is kept for one more comparison.
         made = {identifier: (uid, MISSED) for identifier, (uid, state) in before.items() if state == NEW}
         self._states = made | current
         changed = {uid for identifier, (uid, state) in current.items() if before.get(identifier) != (uid, state)}

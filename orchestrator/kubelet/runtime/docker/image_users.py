@@ -30,7 +30,7 @@ class Accounts(NamedTuple):
     groups: tuple[tuple[str, ...], ...] = ()
 
     def primary_group(self, user: str) -> int:
-        """That of a user, by name or id. Without an entry it is root's, as for the engine."""
+        """The primary group of a user, given by name or id. As in Docker, it is 0 if ``/etc/passwd`` has no entry."""
         return next((int(one[3]) for one in self.users if len(one) > 3 and user in (one[0], one[2])), 0)
 
     def other_groups(self, user: str) -> tuple[int, ...]:

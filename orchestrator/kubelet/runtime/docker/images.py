@@ -62,7 +62,10 @@ async def _pull(docker: aiodocker.Docker, name: str, login: Login | None) -> Non
 
 
 async def _named(docker: aiodocker.Docker, name: str, image: str) -> str:
-    """Give an image that a mirror had its own name. One with a digest is used by its id, which says the same."""
+    """Tag an image pulled from a mirror with its original name, and return its id.
+
+    An image requested by digest needs no tag, because its id identifies the same content.
+    """
     if name != full_name(image) and "@" not in image:
         path, colon, tag = image.rpartition(":")
         named = colon and "/" not in tag

@@ -49,7 +49,7 @@ class NetworkContainer:
         self._name = f"{network.name}-network"
         self._task: asyncio.Task[None] | None = None
         self._replacing = asyncio.Lock()
-        """Held while a container is created. The engine would finish that after a cancellation, and it would stay."""
+        """Held while a container is created. If that were cancelled, the engine would still create it and leak it."""
 
     async def start(self) -> None:
         """Create the network. The container follows in the background. Raises ``RuntimeFailure``."""

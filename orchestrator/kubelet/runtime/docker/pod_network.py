@@ -99,7 +99,7 @@ async def open_network(
     problem = await asyncio.to_thread(allow_clients, held.bridge, str(held.range))
     if problem:
         log.warning("other machines do not reach the Services", network=str(held.range), reason=problem)
-    if held.ipv6 is not None:  # Older engines do not do this for IPv6.
+    if held.ipv6 is not None:  # Older engines do not add the egress rules for IPv6.
         problem = await asyncio.to_thread(allow_egress, held.bridge, str(held.ipv6))
         if problem:
             log.warning("pods reach this machine only", network=str(held.ipv6), reason=problem)
@@ -147,7 +147,7 @@ async def _held(docker: aiodocker.Docker, name: str) -> DockerNetwork | None:
             ranges = [ipaddress.ip_network(place["Subnet"]) for place in one["IPAM"]["Config"]]
             [first] = [each for each in ranges if isinstance(each, ipaddress.IPv4Network)]
             second = next((each for each in ranges if isinstance(each, ipaddress.IPv6Network)), None)
-            bridge = (one["Options"] or {}).get(f"{OPTION}.name", "")  # Podman does not tell.
+            bridge = (one["Options"] or {}).get(f"{OPTION}.name", "")  # Podman does not report the name of the bridge.
             return DockerNetwork(name, bridge, first, second)
     return None
 

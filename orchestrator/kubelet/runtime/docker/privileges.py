@@ -1,7 +1,7 @@
 """Privileged containers where the machine withholds capabilities from the engine, as nested containers do.
 
-Docker before 23 cannot start a privileged container there. It gets all that there is if the same settings are named one
-by one.
+Docker before 23 cannot start a privileged container there. Listing the equivalent settings one by one gives the
+container all the capabilities that are available.
 """
 
 from __future__ import annotations
@@ -48,9 +48,9 @@ class Privileges:
 
 
 async def find_withheld(docker: aiodocker.Docker) -> tuple[str, ...] | None:
-    """The capabilities that a privileged container must go without; none if the engine sees to it itself.
+    """The capabilities that a privileged container cannot get; empty if the engine handles this itself.
 
-    None: it could not be found out, as on a machine without ``/bin/true``. Raises ``RuntimeFailure``.
+    None if they could not be determined, as on a machine without ``/bin/true``. Raises ``RuntimeFailure``.
     """
     try:
         await run_tool(docker, ["/bin/true"], host={"Privileged": True})

@@ -120,7 +120,7 @@ def read_figures(name: str, stats: Shown | None, started_at: float) -> Container
 
 
 def _details(stats: Shown, used: int) -> Details:
-    """Names of cgroup v2, then those of v1."""
+    """Detailed usage from the engine's statistics. It tries the field names of cgroup v2 first, then those of v1."""
     memory = (stats.get("memory_stats") or {}).get("stats") or {}
     held = (stats.get("cpu_stats") or {}).get("throttling_data") or {}
     blocks = (stats.get("blkio_stats") or {}).get("io_service_bytes_recursive") or ()

@@ -329,7 +329,10 @@ class DockerRuntime:
         await remove_tree(self._docker, folder)
 
     async def regroup(self, folder: Path, group: int, read_only: bool) -> None:
-        """Complete ``fsGroup`` for a daemon without root, which has only opened its own files to everybody."""
+        """Apply ``fsGroup`` through the engine if the daemon is not root.
+
+        Such a daemon can only make its own files accessible to everybody.
+        """
         if os.geteuid() != 0:
             try:
                 await regroup(self._docker, folder, group, read_only=read_only)

@@ -77,7 +77,8 @@ class DockerSession:
 def _end_with_output(stream: Any) -> None:
     """Close the connection as soon as the engine has closed its side, which it does when the program ends.
 
-    Otherwise the output would only end when all input is taken, and nobody takes what the program has not read.
+    Otherwise the output would end only after all buffered input is sent, which never happens once the program has
+    stopped reading.
     """
     protocol = stream._resp.connection.protocol
     protocol.eof_received = protocol.transport.abort

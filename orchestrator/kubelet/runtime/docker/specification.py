@@ -81,7 +81,10 @@ def _bindings(ports: tuple[HostPort, ...]) -> dict[str, list[dict[str, str]]]:
 
 
 class Joined(NamedTuple):
-    """The engine's ids of the containers whose namespaces a container joins. ``target`` is that of its target."""
+    """The engine's ids of the containers whose namespaces a container joins.
+
+    ``target`` is the container that an ephemeral container targets.
+    """
 
     sandbox: str
     target: str = ""

@@ -54,7 +54,7 @@ async def run_tool(
         **host,
     }
     spec: dict[str, Any] = {"Image": IMAGE, "Entrypoint": command[:1], "Cmd": command[1:], "HostConfig": settings}
-    # Otherwise it leaves the network "none" when it ends, perhaps together with another tool: see ``Engine``.
+    # Otherwise two tools could leave the network "none" at once, which can deadlock Docker: see ``Engine``.
     spec["NetworkDisabled"] = True
     with engine("ToolFailed"):
         async with asyncio.timeout(TOOL_SECONDS):

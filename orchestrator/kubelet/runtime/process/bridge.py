@@ -33,11 +33,11 @@ PREFIX = 20
 INTERFACE = "eth0"
 IPV6 = Path(f"/proc/sys/net/ipv6/conf/{INTERFACE}")
 ONE_FAMILY = {"disable_ipv6": "1"}
-"""Without it pods would reach each other by link-local addresses too, which no NetworkPolicy names."""
+"""Disables IPv6 in single-stack pods. They could otherwise use link-local addresses, which no NetworkPolicy covers."""
 TWO_FAMILIES = {"disable_ipv6": "0", "addr_gen_mode": "1", "accept_ra": "0"}
-"""Only the addresses that the pod is given. 1 is for no link-local address."""
+"""A dual-stack pod has only its assigned addresses. ``addr_gen_mode`` 1 turns off the link-local address."""
 AT_ONCE = 2
-"""IFA_F_NODAD: usable without the second in which the kernel looks for others with this address."""
+"""IFA_F_NODAD: the address is usable at once, without the second that duplicate address detection takes."""
 PROGRAMS = ("unshare", "mount", "sh")
 """The required commands; all are in essential packages of Debian."""
 ENTER = (

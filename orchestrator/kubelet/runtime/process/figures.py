@@ -52,7 +52,7 @@ def members(leader: int) -> list[int]:
 
 
 def _short_time(pid: int) -> int:
-    """The CPU nanoseconds of a process that has used less than a clock tick. metrics-server drops a pod without any."""
+    """The CPU nanoseconds of a process that used less than a clock tick. metrics-server drops pods that report 0."""
     words = _text(f"/proc/{pid}/schedstat").split()
     return int(words[0]) if words else 0
 

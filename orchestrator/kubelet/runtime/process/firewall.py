@@ -83,8 +83,8 @@ def _names(network: str) -> tuple[str, str]:
 
 
 def trust_machines(bridge: str, network: str, others: Sequence[str], machines: Sequence[str]) -> str:
-    """Let other machines of the cluster, and the ranges ``others`` behind them, reach the pods. The ranges see the
-    pods' own addresses; the machines themselves may not have a route back.
+    """Let other machines of the cluster, and the ranges ``others`` behind them, reach the pods. Traffic from pods to
+    ``others`` is not masqueraded. Traffic to the machines still is, because they may have no route back.
 
     Returns the problem, or an empty string on success. Without ``others`` the rules are removed.
     """
@@ -114,9 +114,10 @@ def trust_machines(bridge: str, network: str, others: Sequence[str], machines: S
 
 
 def _jumps(bridge: str, network: str) -> list[tuple[str, list[str], list[str]]]:
-    """To the chains of ``trust_machines``: packets to the pods, and connections of pods that would be masqueraded.
+    """The rules that jump to the chains of ``trust_machines``, for packets to pods and for traffic to masquerade.
 
-    Each is in the first of its parents that exists. Docker keeps its own rules behind those of ``DOCKER-USER``.
+    Each rule goes into the first of its listed chains that exists. Docker evaluates ``DOCKER-USER`` before its own
+    rules.
     """
     chain = bridge.upper()
     return [

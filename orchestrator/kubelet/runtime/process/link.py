@@ -100,7 +100,8 @@ class Link:
             return
         future = self._waiting.popleft()
         if frame[0] == "ok" and frame[1]:
-            self._changed(frame[1])  # Now, because the awaiting caller runs only after later frames.
+            # Report the states now: the awaiting caller resumes only after later frames have been handled.
+            self._changed(frame[1])
         if future.done():
             return
         if frame[0] == "ok":

@@ -233,7 +233,8 @@ class ProcessRuntime:
         link, pod.link = pod.link, None
         if link is not None:
             await link.close()
-        await asyncio.to_thread(end_shim, pod.folder)  # By its socket, as the link may have been closed before.
+        # This connects to the shim's socket, because the link may already have been closed.
+        await asyncio.to_thread(end_shim, pod.folder)
         pod.states = await asyncio.to_thread(lambda: end_leftovers(read_states(pod.folder, pod.made)))
 
     async def network_pid(self, pod_uid: str) -> int | None:
@@ -288,7 +289,7 @@ class ProcessRuntime:
         program = self._images.get(config.image, "Never")
         files = root = folder / "root"
         mounts: list[str] = []
-        if config.user and not self._network.shared:  # Others than root may not enter the data directory.
+        if config.user and not self._network.shared:  # Only root may enter the data directory.
             root = SEEN / folder.name
             volumes = sorted(config.mounts, key=lambda mount: mount.target)
             pairs = [(mount.source, str(inside(Path("/"), mount.target))) for mount in volumes]
