@@ -19,14 +19,14 @@ if TYPE_CHECKING:
 
 
 def language(scope: Scope | None = None) -> Language:
-    """What compiles expressions for a policy. ``scope`` None: they belong to a webhook."""
+    """The compiler for the expressions of a policy, or for those of webhooks if ``scope`` is None."""
     from orchestrator.api.admission_language import language
 
     return language(scope)
 
 
 def activation(scope: Scope | None, values: Object, decide: Decide) -> Activation:
-    """What evaluates expressions for one request. ``values`` has the variables, except ``authorizer``."""
+    """The evaluator of expressions for one request. ``values`` has the variables, except ``authorizer``."""
     from orchestrator.api.admission_language import Activation
 
     return Activation(language(scope), values, decide)

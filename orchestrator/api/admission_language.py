@@ -88,8 +88,8 @@ class Language:
     """What the expressions of one policy, or of all webhooks, may use."""
 
     def __init__(self, params: bool | None, types: dict[str, Type] | None = None, objects: Any = None) -> None:
-        """``params`` None: there are no ``variables`` either. ``types``: of variables whose types are known, with the
-        fields of their ``objects``."""
+        """``params`` says whether the variable ``params`` exists; if it is None, ``variables`` does not exist either.
+        ``types`` maps variables to their known types, and ``objects`` maps object types to their fields."""
         self._types = {**_SEEN, **({"params": DYN} if params else {}), **(types or {})}
         if params is not None:
             self._types["variables"] = VARIABLES
@@ -157,7 +157,7 @@ def _declared(type: Type) -> Type:
 
 
 class Activation:
-    """The variables of one request. ``left`` is what its expressions may still cost."""
+    """The variables of one request. ``left`` is the remaining cost budget of its expressions."""
 
     def __init__(self, language: Language, values: Object, decide: Decide) -> None:
         self._language = language
@@ -204,7 +204,7 @@ class _Values(dict[str, Any]):
     decide: Decide
 
     def __missing__(self, name: str) -> Any:
-        made: Any = None  # the place of a variable that the expression does not use
+        made: Any = None  # placeholder for a variable that the expression does not use
         if name == "variables":
             made = _Variables(self.activation)
         elif name == "authorizer":

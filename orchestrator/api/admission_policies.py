@@ -59,7 +59,7 @@ def _default_binding(obj: Object) -> None:
 def _expression_errors(
     text: str | None, path: Path, returns: Sequence[str], scope: Scope | Language, missing: str = ""
 ) -> Iterator[FieldError]:
-    """``missing``: what is said about an expression that is not there."""
+    """Validates a CEL expression. ``missing`` is the error detail for an absent or blank expression."""
     if not (text or "").strip():
         yield required(path, missing)
         return

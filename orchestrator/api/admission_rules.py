@@ -18,7 +18,7 @@ MAX_CONDITIONS = 64
 _OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
 _SCOPES = ("*", "Cluster", "Namespaced")
 _RULE_LISTS = {"operations": "operations", "apiGroups": "API groups", "apiVersions": "API versions"}
-"""Lists of a rule in which ``*`` stands alone, and what messages call their items."""
+"""The list fields of a rule that allow no other item beside ``*``, each with its name in error messages."""
 
 
 def default_rules(rules: list[Object] | None) -> None:
@@ -51,7 +51,7 @@ def rule_errors(rule: Object, path: Path) -> Iterator[FieldError]:
 
 
 def _resource_errors(resources: list[str], path: Path) -> Iterator[FieldError]:
-    """Names that another one in the list covers already."""
+    """The errors in a rule's ``resources``: empty names, and names that a wildcard in the list already covers."""
     if not resources:
         yield required(path)
     for position, name in enumerate(resources):

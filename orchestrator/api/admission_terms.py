@@ -27,7 +27,7 @@ class Scope(msgspec.Struct, frozen=True):
 
 
 Returns = tuple[str, ...]
-"""The types that a result may have; every type if there is none."""
+"""The types that a result may have. An empty tuple allows every type."""
 
 BOOL: Returns = ("bool",)
 TEXT: Returns = ("string",)
@@ -38,4 +38,4 @@ PATCH: Returns = ("list(JSONPatch)",)
 
 
 class OutOfBudget(Exception):
-    """The expressions cost too much. None is evaluated any more."""
+    """The expressions have exceeded their cost budget, so no further expression is evaluated."""

@@ -51,7 +51,7 @@ def _initial(obj: Object) -> Object:
 
 
 def _update(new: Object, old: Object) -> None:
-    """Adds a new storage version to those in which objects may be stored."""
+    """Adds a new storage version to ``status.storedVersions``."""
     status, version = old.get("status"), _storage_version(new)
     if status is not None and version and version not in (status.get("storedVersions") or ()):
         new["status"] = {**status, "storedVersions": [*(status.get("storedVersions") or ()), version]}
@@ -200,7 +200,7 @@ class _DefinitionRules(Rules):
     __slots__ = ()
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
-        """What an unchanged schema costs was accepted before, perhaps by a release that had no limit."""
+        """Ignores CEL cost errors in unchanged schemas, which a release without the limit may have accepted."""
         errors = Rules.validate_update(self, new, old)
         before = {each.get("name"): each.get("schema") for each in (old.get("spec") or {}).get("versions") or ()}
         versions = enumerate((new.get("spec") or {}).get("versions") or ())
@@ -209,7 +209,7 @@ class _DefinitionRules(Rules):
         return [each for each in errors if not (each.field.startswith(places) and is_cost_error(each))]
 
     def warnings(self, new: Object, old: Object | None) -> list[str]:
-        """An update is told only what it brings."""
+        """For an update, returns only the warnings that the old object did not already cause."""
         found = Rules.warnings(self, new, old)
         known = set(_warn(old)) if found and old is not None else set()
         return [each for each in found if each not in known]

@@ -38,7 +38,7 @@ from orchestrator.apimachinery.names import dns_label
 
 _SPEC = Path("spec")
 TEMPLATE_COUNT = "deprecated.daemonset.template.generation"
-"""The annotation of a DaemonSet that counts its templates."""
+"""The annotation with the generation of a DaemonSet's pod template, which each template change increments."""
 
 
 def default_deployment(obj: Object) -> None:
@@ -134,7 +134,7 @@ def _recount_template(new: Object, old: Object) -> None:
 
 
 def _keep_template_count(new: Object, old: Object) -> None:
-    """A write to a DaemonSet's status does not change the count of its templates."""
+    """A write to a DaemonSet's status does not change the generation of its pod template."""
     count = (old["metadata"].get("annotations") or {}).get(TEMPLATE_COUNT)
     if count is not None:
         new["metadata"]["annotations"] = {**(new["metadata"].get("annotations") or {}), TEMPLATE_COUNT: count}

@@ -26,7 +26,7 @@ _CONCURRENCY = ("Allow", "Forbid", "Replace")
 MAX_CRON_NAME = 52
 _JOB_TEMPLATE = ("spec", "jobTemplate", "spec", "template")
 MAX_INDEXED = 100_000
-"""Parallel pods of an indexed job."""
+"""The maximum ``parallelism`` of an indexed job."""
 _STATES = (
     ("Complete", "Complete"),
     ("Failed", "Failed"),
@@ -185,8 +185,8 @@ def _may_resize(after: Object, before: Object) -> bool:
 
 
 def _check_template_update(after: Object, before: Object, old: Object) -> list[FieldError]:
-    """The template is fixed. While a job is suspended, its resources may change, and what places its pods if none has
-    run yet."""
+    """The pod template is immutable, except in a suspended job. There the container resources may change, and so may
+    the scheduling constraints if the job has no ``startTime`` yet."""
     new, was, path = after.get("template") or {}, before.get("template") or {}, _SPEC.child("template")
     if not before.get("suspend"):
         return immutable(path, new, was)

@@ -36,7 +36,7 @@ class Checked:
     errors: list[str] = field(default_factory=list)
     """Decoding errors in Kubernetes' words. Go reports only the first (400 BadRequest)."""
     misfit: str = ""
-    """The first of them as a strategic merge patch reports it; "" if that is no different."""
+    """The first decoding error as a strategic merge patch words it; "" if the wording is the same."""
 
 
 def check(obj: Object, type: Type) -> Checked:

@@ -49,7 +49,7 @@ def selector_of_template(
 ) -> list[FieldError]:
     """Validates that the selector exists, is not empty, and matches the labels of the pod template.
 
-    ``demanded`` False: upstream does not name a missing selector, only that it matches nothing.
+    If ``demanded`` is false, a missing selector is reported only as not matching the template, as upstream does.
     """
     selector = spec.get("selector")
     place = path.child("selector")

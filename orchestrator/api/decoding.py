@@ -319,7 +319,7 @@ _RESTORED: Final = {
     "bytes": "cannot restore slice from ",
 }
 _CONVERTIBLE: Final = frozenset((("int64", "string"), ("float64", "int32"), ("float64", "int64")))
-"""What Go could convert, but its converter does not."""
+"""Pairs of found and expected type that the Go language can convert, but that Kubernetes' converter refuses."""
 _ZEROS: Final[dict[str, Callable[[], Any]]] = {
     "object": dict,
     "map": dict,

@@ -18,7 +18,7 @@ class TextError(ValueError):
 
 
 ORDER_LIMIT: Final = 10_000
-"""Fields whose order is kept for a text with duplicates."""
+"""The maximum number of entries that ``order`` returns."""
 
 
 class Parsed(NamedTuple):
@@ -43,10 +43,10 @@ def parse_strict(body: bytes | str) -> Parsed:
 
 
 def _keeps_every_field(value: Any, body: bytes | str) -> bool:
-    """Whether ``value`` surely has each field of the text, which is found in a tenth of the time of ``duplicates``.
+    """Whether ``value`` certainly has every field of the text. This test takes a tenth of the time of ``duplicates``.
 
-    Each field of the text has a colon, and so has each field of the value. Strings have the same ones in both. So if a
-    field is lost, the value has fewer.
+    It compares the number of colons in the text and in the re-encoded value. Each field adds one colon, and colons
+    inside strings occur in both, so the value has fewer colons if a duplicate field was dropped.
     """
     text = body.encode() if isinstance(body, str) else body
     if b"\\u003a" in text or b"\\u003A" in text:  # an escaped colon would make up for a lost one
@@ -63,9 +63,11 @@ def duplicates(body: bytes | str) -> list[str]:
 
 
 def order(body: bytes | str) -> list[str]:
-    """For a text with duplicate keys: these, and ``unknown field ...`` for each field, in the order of the text.
+    """The possible strict errors of a text with duplicate keys, in text order: each duplicate key, and ``unknown field
+    ...`` for every field.
 
-    Go finds both in one pass, but which fields are unknown is only clear where the type is known.
+    Go finds both kinds of errors in one pass. Here only later code, which knows the type, can tell which fields are
+    really unknown.
     """
     return _fields(body)[:ORDER_LIMIT]
 

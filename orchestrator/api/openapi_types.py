@@ -34,7 +34,7 @@ def _whole(made: Type) -> Type:
 
 
 def _type(given: Object, *, kept: bool = False) -> Type:
-    """``kept``: the list around it keeps the unknown fields of its elements."""
+    """``kept``: the enclosing list preserves the unknown fields of its elements."""
     made = Type(_kind(given))
     made.structural = True
     made.nullable = bool(given.get("nullable"))

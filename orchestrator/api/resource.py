@@ -44,7 +44,7 @@ def _default_spec(obj: Object) -> None:
 
 
 def _keep_date(new: Object, old: Object) -> None:
-    """A taint that names no time keeps that of the old one."""
+    """A taint without ``timeAdded`` inherits it from the old taint."""
     if taint := new["spec"].get("taint"):
         setdefault(taint, "timeAdded", (old["spec"].get("taint") or {}).get("timeAdded"))
 

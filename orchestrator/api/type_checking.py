@@ -100,7 +100,7 @@ def _warning(text: str, resource: Resource, language: Language) -> str:
 
 
 class Typing:
-    """The types of expressions for types of the API."""
+    """Converts types of the API schema to CEL types."""
 
     def __init__(self) -> None:
         self.objects: dict[str, dict[str, Type]] = {}
@@ -116,7 +116,8 @@ class Typing:
             return list_of(item) if declared.kind == "list" else map_of(STRING, item)
         if declared.kind != "object" or not declared.fields or declared.preserve_unknown:
             return SCALARS.get(declared.kind, DYN)
-        made = self._known[id(declared)] = object_type(name)  # before its fields, which may be of the same type
+        # cached before its fields are converted, because a type can contain itself
+        made = self._known[id(declared)] = object_type(name)
         self.objects[name] = fields = {}
         for field, each in declared.fields.items():
             if escaped(field):

@@ -43,7 +43,7 @@ class Authorizer:
         """Decides about callers over HTTPS; None: the node authorizer and RBAC do."""
 
     def allows(self, who: Identity, asked: Attributes) -> str | None:
-        """The reason why ``who`` may, or None. For users of whom ``waits`` is true, ``prepare`` comes first."""
+        """The reason why the request is allowed, or None. If ``waits(who)`` is true, call ``prepare`` first."""
         if not self.enabled:
             return ""
         if self._is_removed(who):
@@ -84,7 +84,7 @@ class Authorizer:
             await self.chain.prepare(who, asked)
 
     async def decide(self, who: Identity, asked: Attributes) -> str | None:
-        """``allows``, after ``prepare`` where that is necessary."""
+        """Like ``allows``, but calls ``prepare`` first if necessary."""
         if self.waits(who):
             await self.prepare(who, [asked])
         return self.allows(who, asked)
@@ -105,7 +105,7 @@ class Authorizer:
         return errors.forbidden(asked.group, asked.resource, asked.name, self.why_not(who, asked))
 
     def why_not(self, who: Identity, asked: Attributes) -> str:
-        """Kubernetes' sentence, with the reasons of the node authorizer."""
+        """Kubernetes' message for a forbidden request, with the reason from the node authorizer or a webhook."""
         reason = self.reason_against(who, asked)
         return sentence(who, asked) + (f": {reason}" if reason else "")
 

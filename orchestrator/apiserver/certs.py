@@ -65,7 +65,8 @@ def new_key() -> EllipticCurvePrivateKey:
 
 
 def key_pem(key: EllipticCurvePrivateKey) -> bytes:
-    """The older format, whose first line names the type of the key: fabric8's client for Java takes others for RSA."""
+    """The key in OpenSSL's traditional PEM format, whose first line names the key type. The Java client fabric8 assumes
+    that keys in other formats are RSA keys."""
     from cryptography.hazmat.primitives import serialization as form
 
     return key.private_bytes(form.Encoding.PEM, form.PrivateFormat.TraditionalOpenSSL, form.NoEncryption())

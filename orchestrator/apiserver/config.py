@@ -43,7 +43,7 @@ ADMISSION_ORDER = (
 
 @dataclass(frozen=True, slots=True)
 class ServerConfig:
-    """Frozen: a change of the settings needs a new server, but for what stands in files that are followed."""
+    """Changing a setting needs a new server. Only the authentication and authorization files are reloaded."""
 
     service_cidr: str = "10.96.0.0/16"
     node_port_first: int = 30000
@@ -58,13 +58,13 @@ class ServerConfig:
     authentication: AuthenticationConfiguration | None = None
     """Issuers of tokens, and the paths that are open to callers without credentials."""
     authentication_file: str = ""
-    """Where ``authentication`` is from. Changes of the file are taken over."""
+    """The file that ``authentication`` was read from. The server reloads it when it changes."""
     token_webhook: tuple[Service, float] | None = None
     """A service that knows more tokens, and the seconds for which its answers are kept."""
     authorizers: Authorizers | None = None
     """Who decides about callers over HTTPS; None: the node authorizer and RBAC."""
     authorization_file: str = ""
-    """Where ``authorizers`` is from. Changes of the file are taken over."""
+    """The file that ``authorizers`` was read from. The server reloads it when it changes."""
     bootstrap_tokens: bool = True
     """Whether Secrets of the type ``bootstrap.kubernetes.io/token`` authenticate."""
     admission: tuple[str, ...] = ADMISSION_ORDER
@@ -84,7 +84,7 @@ class ServerConfig:
     front_proxy: FrontProxy | None = None
     """The certificates for requests to aggregated API servers."""
     reuse_equal_writes: bool = True
-    """Whether writes that differ only in the object's own texts are worked out once (``writes.cache``)."""
+    """Whether writes that differ only in name, uid or address share one computed result (``writes.cache``)."""
 
     audit: AuditSettings | None = None
     """The settings of the audit log; None if nothing is recorded."""

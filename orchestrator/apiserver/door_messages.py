@@ -82,7 +82,8 @@ class ReadHistory(Ask[History]):
 
 
 class PastChange(msgspec.Struct, frozen=True, array_like=True):
-    """One change without its contents. ``verb``: created, changed or deleted. The others as in ``PastVersion``."""
+    """One change without its contents. ``verb``: created, changed or deleted. For the other fields see
+    ``PastVersion``."""
 
     revision: int
     at: float

@@ -28,10 +28,10 @@ class Slot(Protocol):
         """Whether a slot was free."""
 
     async def take(self) -> None:
-        """Wait for one. Raises TooManyRequests."""
+        """Wait for a free slot. Raises TooManyRequests."""
 
     def leave(self) -> None:
-        """Give it back. The second call does nothing."""
+        """Release the slot. The second call does nothing."""
 
 
 class Seat:

@@ -33,7 +33,7 @@ class FirstObjects:
         self._new_uid = new_uid
 
     async def create(self, objects: Iterable[Object]) -> None:
-        """Create those that are missing, in one proposal. Raises ``StatusError``."""
+        """Create the missing objects, in one proposal. Raises ``StatusError``."""
         wanted = {}
         for obj in objects:
             group, _, version = obj["apiVersion"].rpartition("/")
@@ -66,7 +66,7 @@ class FirstObjects:
             assert all(result.outcome in (Outcome.DONE, Outcome.CONFLICT) for result in results)
 
     def keep_service(self, config: ServerConfig) -> Callable[[str, object, object], None]:
-        """Learns of changed Services. A deleted ``default/kubernetes`` returns, as with kube-apiserver."""
+        """Returns a Service listener that recreates a deleted ``default/kubernetes``, like kube-apiserver."""
 
         def changed(key: str, _before: object, after: object) -> None:
             if key == API_SERVICE and after is None:

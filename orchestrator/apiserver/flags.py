@@ -172,7 +172,7 @@ def _seconds(flags: Mapping[str, Any], flag: str, default: float) -> float:
 
 
 def _admission(flags: Mapping[str, Any]) -> tuple[str, ...] | None:
-    """The plugins that are left."""
+    """The admission plugins that ``disable-admission-plugins`` leaves enabled; None if it disables none."""
     from orchestrator.apiserver.config import ADMISSION_ORDER
 
     disabled = [name.strip() for name in flags.get("disable-admission-plugins", "").split(",") if name.strip()]

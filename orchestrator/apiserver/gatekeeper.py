@@ -49,7 +49,7 @@ class Gatekeeper:
         self._open_paths = open_paths
 
     async def authenticate(self, message: Authenticate) -> Authenticated:
-        """The caller's identity, or the one that the caller impersonates and may."""
+        """The caller's identity, or the impersonated identity if the caller is allowed to impersonate it."""
         who = await self._caller(message)
         if who is None or not message.as_user:
             remembered = who is not None and message.token and not message.token.startswith(PREFIX)

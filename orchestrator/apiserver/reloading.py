@@ -1,6 +1,6 @@
-"""Takes over changes of the configuration files that kube-apiserver reloads: those of authentication and authorization.
+"""Reloads the authentication and authorization configuration files when they change, as kube-apiserver does.
 
-A wrong file is logged, and the last good one stays in force.
+An invalid file is logged, and the last valid configuration stays in force.
 """
 
 from __future__ import annotations

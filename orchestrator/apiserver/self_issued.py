@@ -1,7 +1,7 @@
-"""Servers whose certificate has the name of its issuer as its own, as the webhooks of Knative and Tekton do.
+"""Trusts server certificates whose subject equals their issuer's name, as those of Knative and Tekton webhooks do.
 
-Without a key identifier in it, OpenSSL takes such a certificate for a self-signed one and looks for no issuer. Go does
-look.
+If such a certificate has no key identifier, OpenSSL treats it as self-signed and does not look for its issuer, whereas
+Go does.
 """
 
 from __future__ import annotations

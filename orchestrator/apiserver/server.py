@@ -213,7 +213,7 @@ class ApiServer(Actor):
         return tuple(readers)
 
     def _follow_files(self, authenticator: Authenticator) -> None:
-        """Take over what changes in the files of authentication and authorization."""
+        """Reload the authentication and authorization files whenever they change."""
         from orchestrator.apiserver.reloading import follow, load_authentication, load_authorizers
 
         config, clock = self._config, self.context.clock
@@ -434,7 +434,7 @@ class ApiServer(Actor):
             with suppress(errors.StatusError, TimeoutError):
                 await asyncio.wait_for(self._endpoints.withdraw(), WITHDRAW_SECONDS)
 
-    # The objects that decide about requests
+    # The mirror of the objects that authorization and admission need
 
     async def _follow_added(self) -> None:
         """Follow the prefixes that are mirrored, but not watched yet."""

@@ -56,7 +56,7 @@ _PURPOSES = {
 
 
 def read_request(pem: bytes) -> x509.CertificateSigningRequest:
-    """Raises ValueError for what is no request, or one that its own key did not sign."""
+    """Parses a certificate signing request. Raises ValueError if it is malformed or its signature is invalid."""
     from cryptography import x509
 
     if b"-----BEGIN CERTIFICATE REQUEST-----" not in pem:

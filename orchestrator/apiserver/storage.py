@@ -91,7 +91,7 @@ class Storage:
         return results
 
     async def together(self, changes: Sequence[Change]) -> list[Result]:
-        """Make all changes at one revision, or none; then those in the way have an outcome other than DONE."""
+        """Make all changes at one revision, or none. Changes that cause a failure have an outcome other than DONE."""
         return (await self._ask(self._store.ask(Txn([], list(changes)), STORE_SECONDS))).results
 
     async def grant(self, ttl_seconds: float) -> int:

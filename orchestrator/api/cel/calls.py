@@ -18,11 +18,11 @@ MAX_COST = 1_000_000
 """What one expression may cost."""
 
 _SILENT = frozenset({"startsWith", "endsWith", "contains", "matches", "dyn"})
-"""Functions that errors do not name. Neither do they name operators."""
+"""Functions whose name is left out of error messages, as the names of operators are."""
 
 
 def called(node: Call, parts: list[Code], types: list[Type]) -> tuple[Run, int]:
-    """What evaluates the call, and the cost of it if that does not depend on the values."""
+    """Returns a function that evaluates the call, and the call's cost if that does not depend on the values."""
     runs = [each.run for each in parts]
     certain = len(node.overloads) == 1 and not any(each.kind in ("dyn", "error") for each in types)
     work = node.overloads[0].work if certain else _chosen(node.function, node.overloads)

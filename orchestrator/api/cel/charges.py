@@ -22,7 +22,7 @@ def charge_of(function: str, overload: str) -> Charge | None:
 
 
 BY_ONE = {"starts_with_string": 1, "ends_with_string": 1}
-"""Calls whose cost depends on one argument alone, which is mostly a constant: its place by the overload."""
+"""For each overload whose cost depends on only one argument, usually a constant: the index of that argument."""
 
 
 def _read(place: int, factor: float = TEXT) -> Charge:

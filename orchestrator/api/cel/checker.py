@@ -72,7 +72,7 @@ class Checker:
         """The variables that the expression names."""
 
     def run(self, node: Node) -> Type:
-        """The type of the expression. Its parts have theirs afterwards."""
+        """Returns the type of the expression, and sets ``type`` on each of its nodes."""
         self._check(node)
         for each in self._nodes.values():
             if each.type.kind == "param" or each.type.parameters:
@@ -228,7 +228,7 @@ class Checker:
         return self._fault(node.at, f"found no matching overload for '{node.function}' applied to '{given}'")
 
     def _renamed(self, type: Type, names: dict[str, Type]) -> Type:
-        """The type with parameters of its own, since each call is about other types."""
+        """A copy of the type with fresh type parameters, so that each call binds its own."""
         if type.kind == "param":
             if type.name not in names:
                 names[type.name] = self._parameter()
@@ -242,7 +242,7 @@ class Checker:
         return Type("param", f"_var{self._fresh - 1}")
 
     def _joined(self, before: Type | None, found: Type) -> Type:
-        """The type of items, some of which have the type ``before``."""
+        """The common item type of a list or map, given ``before`` for the earlier items and ``found`` for the next."""
         if before is None:
             return found
         if before is found or self._fit((before,), (found,)):

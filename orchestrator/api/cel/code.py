@@ -17,7 +17,7 @@ class Code(NamedTuple):
     run: Run
     cost: int = 0
     root: int = 0
-    """The part of the cost that is not charged for a branch of ``?:`` or an index."""
+    """The cost of a path's first operand. It is not charged when the path is a branch of ``?:`` or an index."""
     is_path: bool = False
     """Whether it is a variable with selections and indices, which cost less than those of other values."""
     is_constant: bool = False

@@ -352,7 +352,7 @@ def _tested(run: Run, field: str, type: Type) -> Run:
 
 
 def _maybe(run: Run, index: Run) -> Run:
-    """An optional item. Its cost is not charged if there is none."""
+    """Optional indexing (``[?]``, ``.?``). The lookup costs nothing if the item does not exist."""
 
     def maybe(values: Values) -> Optional:
         found = _maybe_item(run(values), index(values))

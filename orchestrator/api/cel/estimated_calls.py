@@ -16,7 +16,7 @@ from orchestrator.api.cel.types import CIDR, FORMAT, IP, QUANTITY, SEMVER, URL, 
 TEXT = 0.1
 """The cost for each character of a text that is read."""
 PATTERN = 0.25
-"""The cost for each character of a regular expression, for each cost of the text."""
+"""The cost factor for each character of a regular expression. It is multiplied by the cost of reading the text."""
 CHECK_COST = 350_000
 """The cost of an access check: one expression can make two."""
 MAX_PATTERN = 128

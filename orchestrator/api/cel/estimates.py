@@ -123,7 +123,7 @@ class Estimator:
         return plus(total, found)
 
     def _indexed(self, node: Call, overload: str, result: Range | None) -> Range | None:
-        """The size of the result, if an index says it."""
+        """The size of the call's result. For indexing a list or a map, this is the size of the items, if known."""
         if overload in ("index_list", "index_map"):
             entries = self._entries_of(node.arguments[0])
             result = entries.value if entries else None

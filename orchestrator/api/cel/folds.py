@@ -55,7 +55,7 @@ class _Each:
         self._second = second
 
     def __call__(self, values: Values) -> Iterable[Any]:
-        """Gives the first variable of each item. Raises CostExceeded."""
+        """Binds the loop variables to each item, and yields the first variable's value. Raises CostExceeded."""
         first, second = self._first, self._second
         found = self._steps(self._items(values))
         if second:

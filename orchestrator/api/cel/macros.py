@@ -1,4 +1,4 @@
-"""Expands macros. The signs of the nodes made here are all at the bracket of the call, as messages show them."""
+"""Expands macros. Each generated node gets the position of the call's bracket, which error messages point to."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ from orchestrator.api.cel.tree import Call, Entry, Field, Listing, Literal, Mapp
 T = TypeVar("T")
 
 MAX_DEPTH = 250
-"""Expressions within expressions, and operators in a row."""
+"""The maximum nesting depth of expressions, and the maximum number of chained operators."""
 MAX_CHARACTERS = 100_000
 
 _LEVELS = {
@@ -112,7 +112,7 @@ class _Parser:
         return node
 
     def _either(self) -> Node:
-        """Terms of ``||``, whose terms are those of ``&&``."""
+        """Parses a chain of ``||`` operators, each of whose operands is a chain of ``&&`` operators."""
         either: list[Node] = []
         sign = -1
         while True:
@@ -208,7 +208,7 @@ class _Parser:
             return Literal(opening.at, None)
 
     def _items(self, closing: str, item: Callable[[], T]) -> list[T]:
-        """What stands between commas up to the closing bracket."""
+        """Parses comma-separated items up to the closing bracket."""
         found: list[T] = []
         while self._tokens[self._place].kind != closing:
             found.append(item())
@@ -217,7 +217,7 @@ class _Parser:
             if closing == ")" and self._tokens[self._place].kind == ")":
                 raise self._operand_missing(self._tokens[self._place])
             if closing != ")" and not self._tokens[self._place].kind:
-                break  # a comma may stand before the closing bracket, so only that is missing
+                break  # a trailing comma is allowed, so the error to report is the missing bracket
         self._take(closing)
         return found
 

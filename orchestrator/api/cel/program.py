@@ -21,7 +21,7 @@ _SCALAR = frozenset({"null", "bool", "int", "uint", "double", "string", "bytes",
 _INSIDE = frozenset(
     {"size", "_[_]", "_[?_]", "_?._", "_?_:_", "hasValue", "optional.of", "value", "@not_strictly_false"}
 )
-"""Functions that do not compare or pass on what is inside of a list or an object."""
+"""Functions that neither compare nor pass on the contents of a list or an object."""
 
 _ORDERED = frozenset({"_==_", "_!=_", "_+_"})
 """Functions for which the type of a list matters, whatever its items are."""

@@ -1,4 +1,4 @@
-"""Least and greatest sizes and costs, which end at the greatest unsigned number of 64 bits."""
+"""Lower and upper bounds of sizes and costs. They saturate at the largest unsigned 64-bit integer."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The syntax tree of an expression. ``at`` is the position of a node's sign in the text; ``type`` is set by the
+"""The syntax tree of an expression. ``at`` is the position of a node's token in the source text; ``type`` is set by the
 checker."""
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ class Name(msgspec.Struct, eq=False):
 
 
 class Select(msgspec.Struct, eq=False):
-    """``operand.field``, or ``has(operand.field)`` if it ``tests``. ``variable`` is set if the whole is the name of a
-    variable or a type."""
+    """``operand.field``, or ``has(operand.field)`` if ``tests`` is true. ``variable`` is set if the whole dotted name
+    refers to a variable or a type."""
 
     at: int
     operand: Node

@@ -61,7 +61,7 @@ def all_fit(bindings: Bindings, some: Sequence[Type], others: Sequence[Type]) ->
 
 
 def _substitutes(bindings: Bindings, type: Type, parameter: Type) -> tuple[bool, bool]:
-    """Whether the parameter can stand for the type, and whether it stood for something before."""
+    """Returns whether the type parameter can be bound to ``type``, and whether it was already bound."""
     if type == parameter:
         return True, True
     known = bindings.get(parameter.name)
@@ -104,7 +104,7 @@ def _is_as_general(one: Type, other: Type) -> bool:
 
 
 def substituted(bindings: Bindings, type: Type, *, final: bool = False) -> Type:
-    """The type with what its parameters stand for. ``final``: those that stand for nothing become ``dyn``."""
+    """Replaces the type's parameters by their bindings. With ``final``, unbound parameters become ``dyn``."""
     if type.kind == "param":
         known = bindings.get(type.name)
         if known is not None:

@@ -1,4 +1,4 @@
-"""The values of expressions, as far as Python has none for them, and their equality.
+"""Classes for the CEL values that have no Python equivalent, and CEL's equality.
 
 Numbers, strings, bytes, lists and maps are Python's. The difference: in expressions ``true`` never equals 1.
 """
@@ -47,7 +47,7 @@ def spend(count: int) -> None:
 
 
 def spend_text(length: int) -> None:
-    """Called before a text of this length is made, whose cost may depend on another length. Raises CostExceeded."""
+    """Counts the work of building a string of this length, which the CEL cost may not reflect. Raises CostExceeded."""
     spend(length // 10)
 
 
@@ -63,7 +63,7 @@ class Uint(int):
 
 
 class Timestamp(msgspec.Struct, frozen=True, eq=False):
-    """Nanoseconds since 1970. ``offset`` has the minutes by which it was written ahead of UTC."""
+    """Nanoseconds since 1970. ``offset`` is the UTC offset in the original text, in minutes."""
 
     nanos: int
     offset: int = 0
@@ -137,13 +137,13 @@ def hashable(value: Any) -> Any:
 def equal(left: Any, right: Any) -> bool:
     """Numbers of different types are equal if they have the same value."""
     if left is right:
-        return bool(left == left)  # not so for NaN
+        return bool(left == left)  # NaN does not equal itself
     if isinstance(left, list):
         return isinstance(right, list) and _equal_lists(left, right)
     if isinstance(left, dict):
         return isinstance(right, dict) and _equal_maps(left, right)
     if isinstance(left, bool) or isinstance(right, bool):
-        return False  # the same bool is the same object
+        return False  # equal bools are identical, so they were handled above
     if isinstance(left, Optional):
         both = isinstance(right, Optional) and left is not NOTHING and right is not NOTHING
         return both and equal(left.value, right.value)

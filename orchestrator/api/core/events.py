@@ -25,7 +25,7 @@ UNSET = (("firstTimestamp", "firstTimestamp"), ("lastTimestamp", "lastTimestamp"
 
 
 def _check_new(obj: Object) -> list[FieldError]:
-    """What ``events.k8s.io`` demands of new events beside. ``obj`` has the field names of the core group."""
+    """The additional checks of ``events.k8s.io`` for new events. ``obj`` has the field names of the core group."""
     errors: list[FieldError] = []
     if not obj.get("eventTime"):
         errors.append(required("eventTime"))

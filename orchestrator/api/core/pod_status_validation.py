@@ -36,7 +36,7 @@ def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
 
 
 def _address_errors(status: Object, before: Object, key: str, first: str) -> list[FieldError]:
-    """All but the addresses that were there before have to be valid, and there is one of each family."""
+    """Validates a list of IP addresses: newly added ones must be valid, and each IP family may occur only once."""
     path, addresses = _STATUS.child(key), [each.get("ip") or "" for each in status[key]]
     known = {each.get("ip") for each in before.get(key) or ()}
     unequal = invalid(path.index(0).child("ip"), addresses[0], f"must be equal to `{first}`")

@@ -76,7 +76,8 @@ def validate_new_pod(pod: Object) -> list[FieldError]:
 
 
 def validate_template(template: Object, path: Path, always: str = "") -> list[FieldError]:
-    """Validates a PodTemplateSpec. ``always``: the kind whose pods always restart, as in the message."""
+    """Validates a PodTemplateSpec. If the owning kind requires ``restartPolicy: Always``, ``always`` is its name for
+    error messages."""
     meta, spec = template.get("metadata") or {}, template.get("spec") or {}
     errors = validate_labels(meta.get("labels") or {}, path.child("labels"))
     errors.extend(validate_annotations(meta.get("annotations") or {}, path.child("annotations")))
@@ -123,7 +124,7 @@ def validate_pod_spec(spec: Object, path: Path, *, is_pod: bool = False) -> list
 
 
 def _validate_rare(spec: Object, path: Path, errors: list[FieldError]) -> None:
-    """Fields that depend on others, which few pods have."""
+    """Validates fields that few pods set, some of which depend on other fields."""
     if spec.get("shareProcessNamespace") and spec.get("hostPID"):
         text = "ShareProcessNamespace and HostPID cannot both be enabled"
         errors.append(invalid(path.child("shareProcessNamespace"), True, text))

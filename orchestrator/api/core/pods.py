@@ -83,7 +83,7 @@ _addressed = msgspec.msgpack.Decoder(_Addressed).decode
 
 
 def _own_address(status: bytes) -> str:
-    """The address, if it needs no validation."""
+    """The ``podIP`` of an encoded status if it is obviously valid, otherwise ""."""
     address = _addressed(status).podIP
     return address if _plain_address(address) else ""
 

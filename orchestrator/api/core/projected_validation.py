@@ -34,7 +34,7 @@ def validate_projected(volume: Object, path: Path) -> list[FieldError]:
 
 
 def _targets(kind: str, body: Object) -> Iterator[str]:
-    """The files of a source whose names are known. The file of a token may replace another one."""
+    """The file paths that a source declares. A token's path is left out, so it may equal that of another file."""
     paths = [item.get("path") for item in body.get("items") or ()]
     if kind == "clusterTrustBundle":
         paths = [body.get("path")]

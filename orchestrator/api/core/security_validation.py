@@ -14,7 +14,7 @@ _LABELS = ("MountOption", "Recursive")
 
 
 def validate_security(security: Object, path: Path, *, shares_users: bool = True) -> list[FieldError]:
-    """Validates a container's context. ``shares_users``: the pod has the users of its node."""
+    """Validates a container's security context. ``shares_users``: the pod runs in the node's user namespace."""
     errors = _ids(security, path, "runAsUser", "runAsGroup")
     mount = security.get("procMount")
     if mount is not None and mount not in ("Default", "Unmasked"):
@@ -34,7 +34,7 @@ def validate_security(security: Object, path: Path, *, shares_users: bool = True
 
 
 def validate_pod_security(security: Object, path: Path) -> list[FieldError]:
-    """Validates what a pod's context says but for its sysctls."""
+    """Validates a pod's security context, except its sysctls."""
     errors = _ids(security, path, "fsGroup", "runAsUser", "runAsGroup")
     for position, number in enumerate(security.get("supplementalGroups") or ()):
         if not 0 <= number <= MAX_ID:

@@ -174,7 +174,8 @@ def validate_service_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def _changed(name: str, had: list[str], has: list[str], shown: list[str]) -> list[FieldError]:
-    """The second address and family may come and go, but neither may change. ``shown`` is what the message shows."""
+    """A secondary cluster IP or IP family may be added or removed, but existing entries must not change. ``shown`` is
+    the value for the error message."""
     pairs = list(enumerate(zip(had, has, strict=False)))
     path = _SPEC.child(name)
     return [

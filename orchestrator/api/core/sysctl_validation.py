@@ -35,7 +35,7 @@ def validate_sysctls(spec: Object, path: Path) -> list[FieldError]:
 
 
 def shared_field(name: str) -> str:
-    """The field of a pod spec that would make this sysctl one of the node; empty if there is none."""
+    """The pod spec field, such as ``hostIPC``, with which this sysctl would affect the node; "" if there is none."""
     dotted = sysctl_name(name)
     if dotted == "kernel.sem":
         return "hostIPC"

@@ -33,7 +33,7 @@ SOURCES = (
     *("flexVolume", "configMap", "azureFile", "vsphereVolume", "photonPersistentDisk", "portworxVolume", "azureDisk"),
     *("storageos", "projected", "scaleIO", "csi", "ephemeral", "image"),
 )
-"""In the order in which they are checked: all but the first are refused."""
+"""The volume sources in validation order. If a volume sets several, all but the first are refused."""
 _HOST_PATH_TYPES = (
     "",
     "BlockDevice",

@@ -34,7 +34,7 @@ def pod_warnings(pod: Object) -> list[str]:
 
 
 def template_warnings(path: Path = _TEMPLATE, *keys: str) -> Callable[[Object], list[str]]:
-    """The function for a kind with a pod template: ``keys`` lead to it."""
+    """Returns the function that lists the warnings for a kind with a pod template. ``keys`` is the template's path."""
 
     def warnings(obj: Object) -> list[str]:
         for key in keys or ("spec", "template"):

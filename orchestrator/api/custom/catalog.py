@@ -14,7 +14,7 @@ from orchestrator.apimachinery.encoded import Object
 Key = tuple[str, str, str]
 """Group, version and kind, or group, version and plural."""
 MAX_REMOVED = 1024
-"""Removed definitions that are remembered. After more, copies of the catalog get all definitions once."""
+"""How many removed definitions are remembered. Beyond that, each copy of the catalog needs one full update."""
 
 
 class Definitions(msgspec.Struct, frozen=True, array_like=True):
@@ -100,7 +100,7 @@ class Catalog:
         return Definitions(self.generation, present, [name for name in names if name not in self._definitions], False)
 
     def follow(self, definitions: Definitions) -> None:
-        """Take over the state of another catalog from what its ``since`` returned. Ignores changes that arrive late."""
+        """Update this copy with the result of another catalog's ``since``. Ignores changes that arrive late."""
         if not definitions.complete and definitions.generation <= self.generation:
             return
         if definitions.complete:
@@ -177,7 +177,7 @@ def is_established(definition: Object) -> bool:
 
 
 def _serves_alike(old: Object, new: Object) -> bool:
-    """Whether only conditions and metadata changed that do not concern the kinds."""
+    """Whether the two definitions serve the same kinds: spec, accepted names, uid and deletion state are equal."""
     return _facts(old) == _facts(new)
 
 

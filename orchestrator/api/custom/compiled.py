@@ -96,7 +96,7 @@ class Compiled:
 
     @cached_property
     def prune(self) -> Normalize:
-        """The same without defaults, for converted objects."""
+        """Like ``normalize``, but sets no defaults. Used for converted objects."""
         return normalizer(self.decoded(), defaults=False)
 
     @cached_property

@@ -220,7 +220,7 @@ def approval_of(annotations: Mapping[str, str]) -> Approval:
 
 
 def approval_errors(new: Object, old: Object | None) -> Iterator[FieldError]:
-    """An update may keep what was wrong before."""
+    """Validates the approval annotation. An update may keep the old approval state, even an invalid one."""
     if not is_protected((new.get("spec") or {}).get("group") or ""):
         return
     annotations = new["metadata"].get("annotations") or {}

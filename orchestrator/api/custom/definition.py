@@ -31,7 +31,7 @@ class ConversionWebhook:
     client: Object
     """The ``clientConfig``."""
     version: str
-    """The version of ``ConversionReview`` that it is sent; "" if it knows none that this server knows."""
+    """The ``ConversionReview`` version to send; "" if the webhook and this server have no version in common."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)
@@ -106,7 +106,8 @@ class CustomResource(Resource):
 def resources_of(definition: Object) -> list[CustomResource]:
     """The served versions of a definition. Raises KeyError or TypeError if the definition was not validated.
 
-    A definition without one is served in its storage version while it is being deleted, so that its objects can be.
+    While a definition without served versions is being deleted, its storage version is served, so that its objects can
+    be deleted too.
     """
     spec, metadata = definition["spec"], definition["metadata"]
     storage = next(each["name"] for each in spec["versions"] if each.get("storage"))

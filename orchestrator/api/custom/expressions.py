@@ -25,7 +25,7 @@ MAX_FAULTS = 1000
 BUDGET = 10_000_000
 """What all rules may cost for one object."""
 SLICE = 50_000
-"""The cost of the rules in one of the ``Slices``, after which other requests are served: some milliseconds."""
+"""The CEL cost that one slice of ``Slices`` may spend (a few milliseconds) before other requests are served."""
 MAX_MESSAGE_BYTES = 5 * 1024
 _REASONS = {
     "FieldValueForbidden": ErrorType.FORBIDDEN,
@@ -65,8 +65,8 @@ class Unfinished(Exception):
 class Slices:
     """A context in which the rules of one object are evaluated piece by piece.
 
-    Validation raises ``Unfinished`` when a slice is over. After ``rest``, it is repeated in the same context and has
-    the result at once.
+    Validation raises ``Unfinished`` when a slice is over. The caller then exhausts ``rest`` and validates again in the
+    same context, which returns the result immediately.
     """
 
     def __init__(self) -> None:
@@ -84,7 +84,7 @@ class Slices:
         return self._run
 
     def rest(self) -> Iterator[None]:
-        """Evaluate the other slices, with a stop after each."""
+        """Evaluate the remaining slices, and yield between them."""
         assert self._run is not None
         while True:
             try:
@@ -115,7 +115,7 @@ class _Run:
         self._left = BUDGET
         self._found: list[FieldError] = []
         self._compared: dict[tuple[int, int], bool] = {}
-        """Whether two values are equal, by their identities."""
+        """Cached results of equality comparisons, keyed by the ``id`` of both values."""
 
     def faults(self) -> list[FieldError]:
         """When it is called again after ``Unfinished``, it skips the rules that are already evaluated."""

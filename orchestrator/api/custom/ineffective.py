@@ -1,4 +1,4 @@
-"""What schemas say in vain: the warnings that the author of a definition gets. Pure."""
+"""Warns the author of a CustomResourceDefinition about schema settings that have no effect. Pure."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from orchestrator.apimachinery.quoting import quote
 
 
 def ineffective(schemas: Iterable[Object]) -> list[str]:
-    """Each text once: formats that nothing checks, and sets whose items cannot be told apart."""
+    """The distinct warnings about unknown formats, and about lists of type ``set`` that hold objects or arrays."""
     formats: dict[str, None] = {}
     sets: set[str] = set()
     for schema in _every(schemas):
@@ -29,7 +29,7 @@ def ineffective(schemas: Iterable[Object]) -> list[str]:
 
 
 def _every(schemas: Iterable[Object]) -> Iterator[Object]:
-    """The schemas with all that are inside them."""
+    """Yields the schemas and all their nested schemas."""
     left = list(schemas)
     while left:
         schema = left.pop()

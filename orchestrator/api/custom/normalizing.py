@@ -39,7 +39,7 @@ def _nothing(value: Any) -> None:
 
 
 def _normalizer(schema: Object, defaults: bool, *, kept: bool) -> Normalize | None:
-    """None: values of this schema never need a change. ``kept``: the list around it keeps unknown fields."""
+    """Returns None if values of this schema never need a change. ``kept``: the enclosing list keeps unknown fields."""
     kept = kept or bool(schema.get(UNKNOWN))
     if schema.get("type") in _SCALARS or schema.get("x-kubernetes-int-or-string"):
         return None

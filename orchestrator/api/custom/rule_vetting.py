@@ -32,7 +32,7 @@ class _Context(NamedTuple):
     most: int | None = 1
     """How many values of the schema an object can have at most; None if nothing limits them."""
     uncorrelated: Path | None = None
-    """The list or map around it whose items have no old values."""
+    """The path of an enclosing list or map whose items cannot be matched to old items, which rules out ``oldSelf``."""
 
 
 def rule_errors(schema: Object, path: Path) -> list[FieldError]:
@@ -160,7 +160,7 @@ def _times(count: int | None, more: int | None) -> int | None:
 
 
 def _most_items(schema: Object) -> int | None:
-    """How many values of a schema below this one a value can have."""
+    """The maximum number of items of an array or a map (None: no limit); 1 for other types."""
     if schema.get("type") == "array":
         most = schema.get("maxItems")
     elif schema.get("type") == "object" and schema.get("additionalProperties"):

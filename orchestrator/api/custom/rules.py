@@ -53,7 +53,7 @@ class Rules:
 
     @cached_property
     def readers(self) -> tuple[Read | None, Read | None]:
-        """What converts ``self``: for most rules, and for those that compare whole objects."""
+        """Two functions that convert JSON to ``self``: one for most rules, one for rules that compare whole objects."""
         return reader(self.schema, exact=False), reader(self.schema, exact=True)
 
 

@@ -23,14 +23,14 @@ MAX_PATTERNS = 1024
 MAX_INTEGER = 1 << 63
 """Integers have 64 bits."""
 MAX_WHOLE = 1 << 53
-"""Greater numbers with a fraction or an exponent are a multiple of nothing."""
+"""A ``multipleOf`` check that uses floats fails if the quotient is this large or larger."""
 TOLERATED = 1e-9
 JUNCTORS = ("allOf", "anyOf", "oneOf", "not")
 PLACE = "body"
 
 
 ABSENT: Any = object()
-"""An old value that does not exist, or cannot be told among the elements of a list."""
+"""Marks that there is no old value, or that a list element cannot be matched to an old element."""
 
 
 def faults(value: Any, schema: Object, path: Path, old: Any = ABSENT) -> Iterator[FieldError]:
@@ -239,7 +239,7 @@ def _string(value: str, schema: Object, path: Path) -> Iterator[FieldError]:
 
 @lru_cache(MAX_PATTERNS)
 def _pattern(pattern: str) -> Callable[[str], bool]:
-    """Tells whether a text matches. A pattern of an old definition that is none matches everything."""
+    """Returns a test for texts. An invalid pattern, which an old definition may have, matches everything."""
     from orchestrator.api.cel.errors import EvaluationError
     from orchestrator.api.cel.library.patterns import matcher
 

@@ -93,7 +93,7 @@ def _forbidden(schema: Object, path: Path) -> Iterator[FieldError]:
 
 
 def _nested(schema: Object, path: Path) -> Iterator[FieldError]:
-    """The same for a schema that is an alternative or an addition to another."""
+    """Reports forbidden keywords at any depth of a schema inside ``allOf``, ``anyOf``, ``oneOf`` or ``not``."""
     yield from _forbidden(schema, path)
     for name, below in (schema.get("properties") or {}).items():
         yield from _nested(below, path.child("properties").key(name))

@@ -14,7 +14,7 @@ POD_CLAIM = "resource.kubernetes.io/pod-claim-name"
 EXTENDED_CLAIM = "resource.kubernetes.io/extended-resource-claim"
 """Annotation of a claim that the scheduler made for the extended resources of a pod."""
 PER_CLASS = ".deviceclass.resource.k8s.io/devices"
-"""Follows the name of a DeviceClass in a ResourceQuota."""
+"""The suffix that turns the name of a DeviceClass into a resource name of a ResourceQuota."""
 MAX_DEVICES = 32
 """Devices in one allocation."""
 MAX_CONSUMERS = 256

@@ -26,7 +26,7 @@ from orchestrator.apimachinery.meta import validate_annotations, validate_labels
 from orchestrator.apimachinery.names import dns_subdomain, label_key
 
 MAX_LIST = 32
-"""Requests, constraints, configurations and selectors at most."""
+"""The maximum length of a list of requests, constraints, configurations or selectors."""
 MAX_ALTERNATIVES = 8
 MAX_PARAMETERS = 10 * 1024
 _SPEC = Path("spec")
@@ -173,7 +173,7 @@ def _configuration(each: Object, path: Path) -> list[FieldError]:
 
 
 def json_errors(value: Any, path: Path, limit: int) -> list[FieldError]:
-    """The errors in what only a driver understands: it has to be an object."""
+    """Validates opaque driver data: it must be a JSON object of at most ``limit`` bytes."""
     if value is None:
         return [required(path)]
     if len(orjson.dumps(value)) > limit:

@@ -60,7 +60,7 @@ def full_name(name: str, path: Path) -> list[FieldError]:
 
 
 def listed(items: Sequence[Any] | None, limit: int, path: Path, check: Check) -> list[FieldError]:
-    """The errors in every item; only that there are too many, if so."""
+    """The errors that ``check`` finds in the items; a list longer than ``limit`` gets only the error for its length."""
     if not items:
         return []
     if len(items) > limit:

@@ -26,7 +26,7 @@ from orchestrator.apimachinery.names import dns_subdomain, label_key
 
 MAX_DEVICES = 128
 MAX_ADVANCED = 64
-"""Devices at most where one of them has taints or consumes counters."""
+"""The maximum number of devices in a slice in which any device has taints or consumes counters."""
 MAX_ATTRIBUTES = 32
 MAX_VALUE = 64
 MAX_TAINTS = 16

@@ -12,7 +12,7 @@ from orchestrator.apiserver.writes.write import Write
 ANNOTATION = "kubernetes.io/limit-ranger"
 WORDS = {"requests": "request", "limits": "limit"}
 OF_PODS = ("cpu", "memory", "hugepages-")
-"""How the names begin of resources that a pod can have itself."""
+"""The name prefixes of the resources that can be set at pod level."""
 NONE = Quantity.of(0)
 
 

@@ -1,4 +1,5 @@
-"""The objects that admission will look up and the mirror does not have yet: they are read with the write's own key."""
+"""Finds the objects that admission will look up and the mirror lacks. One store read fetches them together with the
+object that is written."""
 
 from __future__ import annotations
 
@@ -55,7 +56,7 @@ def _spec_of(body: bytes) -> _PodSpec:
     try:
         return _pod(body).spec or _PodSpec()
     except (msgspec.DecodeError, msgspec.ValidationError):
-        return _PodSpec()  # the verb reports what is wrong with the body
+        return _PodSpec()  # the handler of the verb reports the invalid body later
 
 
 def _missing(mirror: Mirror, key: str) -> Iterator[str]:

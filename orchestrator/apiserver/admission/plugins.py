@@ -47,15 +47,14 @@ class Plugin(msgspec.Struct, frozen=True):
     ``StatusError`` to refuse. A coroutine function if it asks ``outside``."""
     handles: Handles = lambda operation, resource, subresource: True
     mutates: bool = False
-    """It runs before the object is prepared and validated; others see the object as it will be stored."""
+    """A mutating plugin runs before preparation and validation. Other plugins see the object as it will be stored."""
     outside: bool = False
-    """It waits for an answer from outside of this process, such as a webhook's. Meanwhile the write is not in the
-    queue."""
+    """Whether the plugin waits for an external service, such as a webhook. The write leaves the queue meanwhile."""
     reinvokes: bool = False
-    """It asks nobody ``outside``, and yet may set ``Write.reinvokes``."""
+    """Whether the plugin may set ``Write.reinvokes`` although it is not an ``outside`` plugin."""
     concerns: Callable[[Write], bool] = lambda write: True
-    """Whether a plugin that asks ``outside`` has to ask about this write. A write that concerns none of them stays in
-    the queue; if it concerns one, the others are run too."""
+    """Whether an ``outside`` plugin has to call its service for this write. If no such plugin has to, the write stays
+    in the queue; if one has to, the other ``outside`` plugins run too."""
     again: Callable[[Write], bool] | None = None
     """Whether a mutating plugin that asks ``outside`` runs a second time, after the built-in plugins have seen what was
     changed outside. None: never."""
@@ -65,7 +64,7 @@ class Plugin(msgspec.Struct, frozen=True):
     versions: Callable[[Write], Iterable[Resource]] | None = None
     """The resources by which a validating plugin knows the objects, which may be of other versions than requested."""
     side_effects: bool = False
-    """It changes something elsewhere, so that a dry run passes it over."""
+    """Whether the plugin has side effects. A dry run skips such a plugin."""
     of_nodes: bool = False
     """The plugin runs only for kubelets that connect over HTTPS."""
     repeatable: bool = False

@@ -22,7 +22,7 @@ MAX_CHARGES = 8
 """Attempts to update a quota's status before the write is refused as a conflict."""
 
 Commit = Callable[[Sequence[Change]], Awaitable[bool]]
-"""Whether all changes were made. Where not, the mirror has the current objects (``writes.commit``)."""
+"""Commits changes and returns whether all succeeded. If not, the mirror has the current objects (``writes.commit``)."""
 
 
 class Quotas:

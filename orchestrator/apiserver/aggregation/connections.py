@@ -30,7 +30,7 @@ MAX_DOCUMENT_BYTES = 16 * 1024 * 1024
 
 
 def with_identity(headers: CIMultiDict[str], who: Identity) -> CIMultiDict[str]:
-    """The headers with the user's identity, and without one that the client has written."""
+    """Replaces any ``X-Remote-`` headers that the client sent with the identity of the authenticated user."""
     for name in {name for name in headers if name.lower().startswith("x-remote-")}:
         headers.popall(name)
     headers.add(USER, who.user)

@@ -1,7 +1,7 @@
 """The aggregated APIs of an ``ApiServer``: which there are, whether they are available, where their requests go.
 
-Each has a task that asks its server for the resources, in short intervals until it answers. The result is written into
-the APIService, if it is a new one.
+Each has a task that asks its server for the resources, in short intervals until it answers. The task updates the
+APIService's condition ``Available`` when the result changes.
 """
 
 from __future__ import annotations

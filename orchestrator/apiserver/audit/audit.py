@@ -49,7 +49,7 @@ class Audit:
         self._sinks: tuple[Callable[[Line], None], ...] = tuple(sink.put for sink in (self._log, self._webhook) if sink)
 
     async def close(self) -> None:
-        """Write and send what waits."""
+        """Flush the buffered events to the log and the webhook."""
         if self._log is not None:
             await asyncio.to_thread(self._log.close)
         if self._webhook is not None:
@@ -127,7 +127,7 @@ class Audit:
 
 
 def _uri(request: Request) -> str:
-    """The URI by which the request could have come."""
+    """The HTTP URI that is equivalent to the request."""
     target, options = request.target, request.options
     parts = ["apis", target.group, target.version] if target.group else ["api", target.version]
     if target.namespace:

@@ -32,7 +32,7 @@ log = Log(name="orchestrator.audit")
 
 
 class AuditLog:
-    """Opens its file at the first event. ``close`` writes what waits."""
+    """Opens its file at the first event. ``close`` writes the buffered events."""
 
     def __init__(self, settings: LogSettings, clock: Callable[[], float] = time.time) -> None:
         self._file = File(settings, clock)
@@ -68,7 +68,7 @@ class AuditLog:
 
 
 class Complaint:
-    """Logs a trouble that may come with every event, at most once a minute, with its number since then."""
+    """Logs a recurring error at most once a minute, with the number of events affected since the last log entry."""
 
     def __init__(self) -> None:
         self._count = 0

@@ -16,9 +16,9 @@ TRIES = 5
 BACKOFF_FACTOR = 1.5
 TIMEOUT_SECONDS = 30.0
 LAST_SECONDS = 2.0
-"""How long a stopping server tries to send what waits."""
+"""How long a stopping server tries to send the buffered events."""
 MAX_BYTES = 10 * 1024 * 1024
-"""A body that is larger gets no more events. The rest of the batch follows in another."""
+"""Once a request body reaches this size, the rest of the batch goes into another request."""
 HEAD, TAIL = b'{"kind":"EventList","apiVersion":"audit.k8s.io/v1","metadata":{},"items":[', b"]}"
 
 
@@ -51,7 +51,7 @@ class AuditWebhook:
             self._clock.call_later(settings.max_wait_seconds, self._due.set)
 
     async def close(self) -> None:
-        """Send what waits, once the task has ended. Each event gets one more try."""
+        """Send the buffered events, once the task has ended. Each event gets one more try."""
         try:
             async with asyncio.timeout(LAST_SECONDS):
                 if self._sending is not None:

@@ -63,7 +63,7 @@ def identity_of(token_id: str, secret: str, data: Mapping[str, str], now: float)
 
 
 def _has_expired(text: str, now: float) -> bool:
-    """A time that cannot be read has passed."""
+    """An expiry time that cannot be parsed counts as expired."""
     try:
         return bool(text) and parse_time(text) <= now
     except ValueError:

@@ -12,7 +12,7 @@ from orchestrator.apiserver.rbac import SUPERUSERS, Attributes
 from orchestrator.client.protocol import Identity
 
 Decide = Callable[[Identity, Attributes], str | None]
-"""The reason why somebody may do something, or None for no opinion."""
+"""Returns the reason why a request is allowed, or None for no opinion."""
 
 
 class Chain:

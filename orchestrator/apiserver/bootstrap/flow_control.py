@@ -119,7 +119,7 @@ def flow_metadata(name: str) -> Object:
 
 
 def is_default(stored: Object) -> bool:
-    """Whether the server keeps a stored object as it should be."""
+    """Whether the object has the ``AUTO_UPDATE`` annotation, so that the server resets its spec to the default."""
     return (stored["metadata"].get("annotations") or {}).get(AUTO_UPDATE) == "true"
 
 

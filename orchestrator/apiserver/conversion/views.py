@@ -16,7 +16,7 @@ from orchestrator.apiserver.writes.write import Write
 
 
 def is_foreign(obj: Object | None, resource: Resource) -> bool:
-    """Whether only the conversion webhook of the kind can make the object one of ``resource``."""
+    """Whether ``obj`` is in another version than ``resource``, and needs the kind's conversion webhook."""
     return (
         isinstance(resource, CustomResource)
         and resource.webhook is not None

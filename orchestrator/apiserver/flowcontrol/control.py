@@ -25,7 +25,7 @@ MAX_CHOICES = 16_384
 
 
 class Ticket:
-    """The seat of one request. ``schema`` and ``level`` None: the objects that should be there are not."""
+    """The seat of one request. ``schema`` and ``level`` are None if the FlowSchema or its priority level is missing."""
 
     __slots__ = ("_control", "_flow", "_held", "level", "schema")
 
@@ -61,7 +61,7 @@ class Ticket:
 
 
 class FlowControl:
-    """``follow`` lists and watches what the mirror was told to ``add``. ``total`` is the number of all seats."""
+    """``follow`` starts to list and watch the resources added to the mirror. ``total`` is the total number of seats."""
 
     def __init__(self, mirror: Mirror, follow: Callable[[], Awaitable[None]], total: int) -> None:
         self.levels = Levels(total)
@@ -110,7 +110,10 @@ class FlowControl:
         return Ticket(self, schema, self.levels.by_name[schema.level], f"{schema.name}/{schema.flow(who, asked)}")
 
     def _read(self) -> None:
-        """Take over the objects. A schema whose level does not exist is ignored, as in Kubernetes."""
+        """Reload the priority levels and FlowSchemas from the mirror.
+
+        A schema whose level does not exist is ignored, as in Kubernetes.
+        """
         self._changed = False
         self._choices.clear()
         self.levels.configure(self._mirror.items(GROUP, LEVELS))

@@ -57,7 +57,7 @@ class Level:
         """The ``served`` of the queue that was served last: an idle queue saves up no turns."""
 
     def configure(self, obj: Object, total: int, shares: int) -> None:
-        """Take over the settings. ``shares`` is the sum of all levels, among which ``total`` seats are divided."""
+        """Apply a PriorityLevelConfiguration. ``shares`` is the sum of all levels' shares of the ``total`` seats."""
         self.uid, spec = obj["metadata"].get("uid", ""), obj.get("spec") or {}
         exempt = spec.get("type") == "Exempt"
         its = spec.get("exempt" if exempt else "limited") or {}
@@ -124,7 +124,7 @@ class Levels:
         self.by_name: dict[str, Level] = {}
 
     def configure(self, objects: Iterable[Object]) -> None:
-        """Take over the PriorityLevelConfigurations. Requests under way keep their seats."""
+        """Apply the PriorityLevelConfigurations. Requests under way keep their seats."""
         held = {obj["metadata"]["name"]: obj for obj in objects}
         shares = sum(map(_shares, held.values()))
         for name, obj in held.items():

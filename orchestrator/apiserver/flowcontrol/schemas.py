@@ -16,7 +16,8 @@ class Rule(NamedTuple):
     """A ``PolicyRulesWithSubjects``."""
 
     users: frozenset[str]
-    """Names; "*" is everybody. A service account is its user, or ends with ``:*`` for all of its namespace."""
+    """User names; "*" matches everybody. A service account's user name that ends in ``:*`` matches all accounts of its
+    namespace."""
     groups: frozenset[str]
     resource_rules: tuple[Object, ...]
     path_rules: tuple[Object, ...]

@@ -16,7 +16,7 @@ def transports_of(server: web.Server | None) -> list[asyncio.Transport]:
 
 
 def abort_silent(transports: Iterable[asyncio.Transport]) -> None:
-    """Abort what has nothing more to send: asyncio waits 30 s for a silent client to close its TLS connection."""
+    """Abort connections with an empty write buffer, because asyncio waits 30 s for a silent client to close TLS."""
     for transport in transports:
         with suppress(AttributeError):  # asyncio's TLS transport has no connection left once it was closed twice
             if not transport.get_write_buffer_size():

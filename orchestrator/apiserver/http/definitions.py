@@ -50,7 +50,8 @@ class Definitions:
         if defined.definitions is not None:
             self.catalog.follow(defined.definitions)
             self.apis = {(each.group, each.version): each for each in defined.aggregated}
-            # Later, as with Kubernetes: kopf ends if its watch of a deleted kind does before it learns of the deletion.
+            # Delayed, as in Kubernetes: kopf exits if its watch of a deleted kind ends before it learns of the
+            # deletion.
             self._context.clock.call_later(LINGER_SECONDS, lambda: self.streams.end_outdated(self.catalog))
 
     def _watched(self) -> None:

@@ -141,7 +141,7 @@ class HttpDoor(Actor):
     def _site(self) -> web.BaseSite:
         if self._listener is not None:
             return web.SockSite(self._runner, self._listener.dup(), ssl_context=self._tls)
-        # None is every address. "::" would be those of IPv6 alone.
+        # None listens on all addresses; "::" would listen only on IPv6.
         host = None if self._host == "::" else self._host
         return web.TCPSite(self._runner, host, self._port, ssl_context=self._tls)
 

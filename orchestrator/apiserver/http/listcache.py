@@ -17,7 +17,7 @@ from orchestrator.client.protocol import Options, Request, Target
 MIN_BYTES = 64 * 1024
 """Shorter lists are as cheap to read again."""
 MAX_BYTES = 16 * 1024 * 1024
-"""The size of all kept lists. Those that were not asked for the longest are dropped."""
+"""The maximum total size of the cached lists. The least recently used lists are dropped first."""
 
 Key = tuple[Target, Options]
 

@@ -18,19 +18,20 @@ FINISH_SECONDS = 0.2
 
 
 class OpenStreams:
-    """Ends what it holds when the door stops, because aiohttp would wait for it."""
+    """Tracks long-running requests and ends them when the door stops, because aiohttp would wait for them."""
 
     def __init__(self, on_custom: Callable[[], None] = lambda: None) -> None:
         """``on_custom`` is called when a custom kind is watched."""
         self._on_custom = on_custom
         self._open: dict[asyncio.Task[Any], asyncio.Queue[Any] | None] = {}
         self.custom: dict[asyncio.Queue[Any], CustomResource] = {}
-        """The watches of custom kinds, by their frames."""
+        """The resource of each open watch of a custom kind, keyed by the watch's frame queue."""
         self._stopping = False
 
     @contextmanager
     def held(self, frames: asyncio.Queue[Any] | None = None, resource: Resource | None = None) -> Iterator[None]:
-        """Hold the request of the current task. ``frames``: those of a watch of ``resource``, which then ends in order.
+        """Track the request of the current task. For a watch of ``resource``, pass its queue as ``frames``: the watch
+        is then ended cleanly instead of being cancelled.
 
         Raises ServiceUnavailable while the door stops: clients watch again as soon as a watch has ended.
         """

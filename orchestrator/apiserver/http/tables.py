@@ -53,7 +53,7 @@ def _row(cells: list[object], obj: Object, include: str, version: str) -> Object
 
 
 def _without_count(obj: Object) -> Object:
-    """Tables have the metadata of Kubernetes' internal form, where the count of templates is no annotation."""
+    """Removes the annotation ``TEMPLATE_COUNT``: Kubernetes builds tables from its internal type, which lacks it."""
     metadata = dict(obj["metadata"])
     kept = {key: value for key, value in (metadata.pop("annotations", None) or {}).items() if key != TEMPLATE_COUNT}
     return obj | {"metadata": metadata | ({"annotations": kept} if kept else {})}

@@ -31,7 +31,8 @@ CLIENT_GONE = 499
 
 
 class Visit:
-    """``api`` records the requests that it answers by itself. The door reports the others and their ends."""
+    """The audit state of one request. The API server's actor records the requests that it answers itself. The door
+    reports the start and the end of all other requests."""
 
     def __init__(self, request: web.BaseRequest, audit_id: str, now: float) -> None:
         agent, uri = request.headers.get("User-Agent", ""), str(request.rel_url)
@@ -61,7 +62,7 @@ class Visit:
         self.tell(api, RECEIVED)
 
     def message(self, who: Identity, asked: Request) -> ApiRequest:
-        """The message to the server, which records the request but for the end of a watch."""
+        """The message for the API server, which audits the request. The door reports only the end of a watch."""
         self.received, self.recorded = True, asked.verb != Verb.WATCH
         self.target = msgspec.structs.replace(asked.target, name=attributes_of(asked).name)
         return ApiRequest(who, asked, origin=self.origin)
@@ -79,7 +80,7 @@ class Visit:
             return
         if not self.received:
             self.begin(api)
-        if code == CLIENT_GONE and self.verb == Verb.WATCH:  # as most watches end
+        if code == CLIENT_GONE and self.verb == Verb.WATCH:  # a disconnect is the normal end of a watch
             code = OK
         self.tell(api, COMPLETE, self.code or code, status)
 

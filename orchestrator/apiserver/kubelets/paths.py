@@ -34,7 +34,7 @@ from orchestrator.client.protocol import ApiRequest, Identity, Options, Request,
 
 REQUEST_SECONDS = 60.0
 API_SERVER = Identity("kube-apiserver-kubelet-client", (SUPERUSERS,))
-"""Reads the documents. The caller needs permission for the node only, as upstream."""
+"""The identity under which API objects are read here, so that the caller needs access only to the node, as upstream."""
 FLAGS = {"stdin": "input", "stdout": "output", "stderr": "error", "tty": "tty"}
 """The query parameters of exec and attach by the names that ``pods/exec`` has for them."""
 PORTS = "port"
@@ -176,7 +176,7 @@ async def _probe_metrics(kubelet: Kubelet) -> web.Response:
 
 
 async def _usage(kubelet: Kubelet) -> web.Response:
-    """The figures themselves, from which the API server makes all documents about the node."""
+    """The raw usage statistics, from which the API server builds all documents about the node."""
     query = kubelet.request.query
     asked = NodeStats(machine="machine" in query, traffic="traffic" in query, volumes="volumes" in query)
     found = await kubelet.ref.ask(asked, REQUEST_SECONDS)

@@ -19,7 +19,7 @@ ERROR = "1 if the figures could not be read"
 
 
 def kubelet_metrics(usage: NodeUsage, pods: Iterable[Object]) -> bytes:
-    """The node's name, its pods, its containers by state and by end, and the space in claimed volumes."""
+    """Metrics for the node's name, running pods, containers by state, container terminations, and volume usage."""
     running, states = 0, Counter[str]()
     for pod in pods:
         status = pod.get("status") or {}

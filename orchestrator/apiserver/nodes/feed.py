@@ -20,7 +20,7 @@ from orchestrator.store.protocol import Changes, Watch
 BATCH = 128
 """Objects that are indexed before other tasks get their turn: there may be all pods of a large cluster."""
 TAG = "nodes:"
-"""Begins the tags of these watches; the prefix of the keys follows."""
+"""The tag of each of these watches is this string followed by the watched key prefix."""
 
 
 class Feed:

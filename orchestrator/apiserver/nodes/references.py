@@ -96,7 +96,8 @@ def volume_secrets(spec: Object) -> Iterator[tuple[str, str]]:
 
 
 def first_reference(pod: Object) -> str:
-    """What a mirror pod must not refer to, because its node would get access to it; "" if there is nothing."""
+    """Names the first API resource that the pod refers to; "" if there is none. A mirror pod must have no such
+    reference, because its node would get access to the object."""
     spec = pod.get("spec") or {}
     for resource, name in pod_references("", spec, {}):
         if name and resource in ("serviceaccounts", "secrets", "configmaps"):

@@ -76,7 +76,7 @@ class Relations:
         return self._owners.get(key) == node
 
     def put(self, value: Value) -> None:
-        """Take over the state of an object, unless a newer one is known."""
+        """Index the object, unless a newer revision of it is already known."""
         revision, digest = self._seen.get(value.key, (0, 0))
         if revision >= value.mod_revision:
             return

@@ -36,7 +36,7 @@ _metadata = msgspec.msgpack.Decoder(dict[str, Any]).decode
 async def read_history(
     storage: Storage, recorder: Ref[Any] | None, authorizer: Authorizer, kinds: Catalog, asked: ReadHistory
 ) -> History:
-    """Whoever may read the object now may read what it was. A deleted object is judged by its name."""
+    """Requires the current permission to ``get`` the object. For a deleted object, access is checked by name."""
     target = asked.target
     resource = kinds.resource(target.group, target.version, target.resource)
     if resource is None:
@@ -61,9 +61,9 @@ async def read_history(
 
 
 class Chosen:
-    """The newest ``limit`` of the versions that it is given, which must be in order, the newest first. Pure.
+    """Collects the newest ``limit`` versions of an object. The caller must add them newest first. Pure.
 
-    ``status`` False: of neighbouring ones that differ only in their status, it takes the one that was written first.
+    If ``status`` is false, it keeps only the oldest of consecutive versions that differ only in their status.
     """
 
     def __init__(self, limit: int, *, status: bool) -> None:

@@ -26,11 +26,11 @@ COMPONENTS = (
     "system:serviceaccount:kube-system:",
     "system:apiserver",
 )
-"""How the names of the cluster's own writers begin."""
+"""The user name prefixes of the cluster's own components."""
 SERVER = ("bootstrap", "endpoint-reconciler", "quota", "")
 """The names under which the API server writes by itself."""
 OBJECT_PARTS = 3
-"""Values with fewer parts are no objects, but the server's own records."""
+"""The number of parts of an encoded object. Stored values with fewer parts are the server's internal records."""
 
 
 async def read_timeline(

@@ -15,7 +15,7 @@ from orchestrator.apimachinery.addresses import networks_of
 from orchestrator.apimachinery.encoded import Object
 
 RESERVED_LOW = 256
-"""The first addresses of a range are kept for Services that name theirs: upstream's maximum."""
+"""The most addresses at the start of a range that are set aside for Services with an explicit IP, as upstream."""
 MIN_RESERVED = 16
 MAX_SIZE = 2**20
 """Addresses of a network that are given out."""
@@ -77,8 +77,8 @@ class Allocator:
         return dict.fromkeys((own, *more))
 
     def take_address(self, key: str, wanted: str = "", family: str = "", *, fresh: bool = False) -> str:
-        """Reserve ``wanted``, or any free one of ``family`` ("": the default one). ``fresh``: refuse it even if ``key``
-        has it. Raises ``Taken``."""
+        """Reserve the address ``wanted`` for the Service ``key``, or any free address of ``family`` ("": the default
+        family). With ``fresh``, an address that this Service already holds is refused too. Raises ``Taken``."""
         family = family or self.families[0]
         if wanted:
             holder = self._addresses.get(wanted)
@@ -97,7 +97,8 @@ class Allocator:
         return free
 
     def take_port(self, key: str, wanted: int = 0, *, fresh: bool = False) -> int:
-        """Reserve ``wanted``, or any free one. ``fresh``: refuse it even if ``key`` has it. Raises ``Taken``."""
+        """Reserve the port ``wanted`` for the Service ``key``, or any free port. With ``fresh``, a port that this
+        Service already holds is refused too. Raises ``Taken``."""
         if wanted:
             if wanted not in self._ports:
                 low, high = self._ports[0], self._ports[-1]

@@ -49,7 +49,7 @@ def _granted(new: Object, old: Object) -> Iterator[Path]:
 
 
 def _date_rule(new: Object, old: Object | None, now: str) -> None:
-    """The taint of a rule exists since its effect does, unless its author says otherwise."""
+    """Set the taint's ``timeAdded`` to now if it is missing, or if the effect changed and the client kept the time."""
     taint = new["spec"].get("taint") or {}
     before = (old["spec"].get("taint") or {}) if old is not None else {}
     changed = taint.get("effect") != before.get("effect") and taint.get("timeAdded") == before.get("timeAdded")

@@ -54,7 +54,7 @@ def family_of(address: str) -> str:
 
 
 def _is_kept(spec: Object, before: Object) -> bool:
-    """Whether a Service that prefers two families keeps those it has, also after a change of the cluster's."""
+    """Whether an unchanged ``PreferDualStack`` Service keeps its IP families, even if the cluster's have changed."""
     fields = ("type", "clusterIPs", "ipFamilies")
     prefers = before.get("ipFamilyPolicy") == spec.get("ipFamilyPolicy") == PREFER
     return prefers and bool(spec.get("ipFamilies")) and all(spec.get(name) == before.get(name) for name in fields)
@@ -65,7 +65,7 @@ def _addresses(spec: Object) -> list[str]:
 
 
 def _standing(policy: str, families: Sequence[str]) -> list[FieldError]:
-    """The faults of the two fields for themselves."""
+    """Validates ``ipFamilyPolicy`` and ``ipFamilies``, each without regard to other fields."""
     errors = []
     for position, family in enumerate(families):
         path = LIST.index(position)
@@ -77,7 +77,7 @@ def _standing(policy: str, families: Sequence[str]) -> list[FieldError]:
 
 
 def _listed(addresses: list[str]) -> list[FieldError]:
-    """The faults of the addresses for themselves. Each is valid, or ``None``."""
+    """Validates ``clusterIPs`` without regard to other fields. Each entry must already be a valid address or "None"."""
     if addresses[0:1] == ["None"] and len(addresses) > 1:
         return [invalid(ADDRESSES, addresses, "'None' must be the first and only value")]
     errors = [invalid(ADDRESSES, addresses, "may only hold up to 2 values")] if len(addresses) > 2 else []

@@ -57,7 +57,7 @@ class Guards:
             _check_new(write, resource.kind)
 
     def reserve(self, write: Write) -> Callable[[], None] | None:
-        """Reserve the addresses and ports of a Service. The result gives them back; None: there was nothing to take."""
+        """Reserve a Service's addresses and ports. Returns a function that releases them; None if there are none."""
         resource = write.resource
         if resource.kind == "Service" and not resource.group and not write.call.subresource:
             assert write.new is not None

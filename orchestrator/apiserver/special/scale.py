@@ -126,7 +126,7 @@ def rescale(write: Write, kinds: Catalog) -> None:
 
 
 def _disown(metadata: Object) -> None:
-    """Nobody owns a count of zero, which a Scale leaves out."""
+    """Removes the managed fields entries of ``scale``. A Scale omits zero replicas, so no manager owns that value."""
     if owners := metadata.get("managedFields"):
         metadata["managedFields"] = [each for each in owners if each.get("subresource") != "scale"]
 

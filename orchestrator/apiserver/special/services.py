@@ -19,7 +19,7 @@ HEALTH = "healthCheckNodePort"
 def reserve_service(allocator: Allocator, key: str, obj: Object, old: Object | None) -> Callable[[], None] | None:
     """Set the cluster addresses, IP families and node ports of a Service.
 
-    The result gives back the addresses and ports that it did not have before; None: there are none.
+    Returns a function that releases the newly reserved addresses and ports, or None if there are none.
     """
     spec = obj["spec"] = dict(obj.get("spec") or {})
     before = set(addresses_of(old or {})), set(ports_of(old or {}))
@@ -68,7 +68,7 @@ def _take_addresses(allocator: Allocator, key: str, spec: Object, *, fresh: bool
             try:
                 named[position:] = [allocator.take_address(key, wanted, family, fresh=fresh), *named[position + 1 :]]
             except Taken as why:
-                spec["clusterIPs"] = named  # so that those taken before are given back
+                spec["clusterIPs"] = named  # so that the addresses reserved so far are released
                 return [invalid(SPEC.child("clusterIPs"), named, f"failed to allocate IP {wanted}: {why}")]
     spec["clusterIP"], spec["clusterIPs"] = named[0], named
     return []

@@ -2,10 +2,10 @@
 
 1. ``requests``: a message becomes requests, each authorized.
 2. ``table``: the verb, kind and subresource of a request name an ``Action``.
-3. ``write``: the record that travels from here on.
+3. ``write``: the record that holds the state of one write through all later steps.
 4. ``queue``: the order of writes, and what is done together.
-5. ``cache``: a write that equals an earlier one, but for the object's own texts, gets its result (``pieces``).
-6. ``stages``: all others take the stages of admission, preparation and validation (``sameness``: or change nothing).
+5. ``cache``: a write that equals an earlier one, except for name, uid or address, reuses its result (``pieces``).
+6. ``stages``: all other writes pass admission, preparation and validation; ``sameness`` detects no-op writes.
 7. ``create``, ``update``, ``patch``, ``status``, ``delete`` (``delete_options``): what the verbs do to an object.
 8. ``commit``: one proposal to the store, conflicts and retries.
 

@@ -1,8 +1,8 @@
 """Fast functions for the two most frequent request bodies of equal writes. They give the same result as
 ``pieces.take_out`` in a third of the time.
 
-Types declare the fields that hold an object's own texts; all others stay as they came. A body that has other fields, or
-lacks a text, is left to ``take_out``.
+The structs here declare the fields that hold per-object strings (``Alike.texts``); all other fields stay unchanged. A
+body that has other fields, or lacks such a string, is left to ``take_out``.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ import msgspec
 from msgspec import UNSET, Raw, UnsetType
 
 Reader = Callable[[bytes], tuple[bytes, list[str]] | None]
-"""From a body to what is equal in others, and its own texts in the order of ``Alike.texts``."""
+"""Splits a body into the part that equal writes share, and its per-object strings in the order of ``Alike.texts``."""
 Other = Raw | UnsetType
 OWN = 2
-"""The texts of a report before those of the status: uid and resourceVersion."""
+"""The number of per-object strings of a status patch that precede those in the status: uid and resourceVersion."""
 
 _encode = msgspec.msgpack.Encoder().encode
 
@@ -134,9 +134,9 @@ def report(body: bytes) -> tuple[bytes, list[str]] | None:
 
 
 def repeated(status: bytes, texts: list[str]) -> tuple[bytes, list[str]] | None:
-    """The status that a pod has before such a patch, without the texts that the patch repeats, and the pod's addresses.
+    """Returns the pod's current status without the per-object strings that the patch repeats, and the pod's addresses.
 
-    Returns None if the patch changes one of these texts.
+    Returns None if the patch changes one of these strings.
     """
     if _ADDRESSES not in status:
         return None  # nothing was reported yet

@@ -1,14 +1,14 @@
-"""Equal writes are worked out once.
+"""Computes the result of equal writes only once.
 
-The pods of a ReplicaSet are created, bound and reported by requests that differ only in the object's own texts: its
-name, its uid, its address. The Events about them differ in the same way. The first two of equal writes take all stages,
-and what came of the second is kept as a template: most writes have no equal, and would pay for a template in vain. The
-next one that is equal but for those texts gets a copy of the template with its own texts in it. ``ALIKE`` declares the
-texts by their field paths.
+The pods of a ReplicaSet are created, bound and reported by requests that differ only in a few per-object strings,
+called "texts" here: name, uid and address. The Events about the pods differ in the same way. The first two equal writes
+pass through all stages, and the result of the second is kept as a template. (Most writes have no equal, so a template
+for the first would usually be wasted.) Each later equal write gets a copy of the template with its own texts filled in.
+``ALIKE`` declares the texts by their field paths.
 
-A template holds for the second in which it was made, because times are part of it, and until an object changes that
-admission looks at (``Mirror.generation``). That of a renewed lease holds longer: its only time is one more text. A
-template is used only where every plugin of the write's plan is ``repeatable``.
+A template contains timestamps, so it is valid only during the second in which it was made, and only until an object
+that admission reads changes (``Mirror.generation``). The template of a lease renewal lasts longer, because its only
+timestamp is treated as another text. A template is used only if every plugin of the write's plan is ``repeatable``.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _encode = msgspec.msgpack.Encoder().encode
 _MANAGED = _encode("managedFields")
 _LABELS = _encode("labels")
 _RENEWAL = _encode({"spec": {"renewTime": ""}})[:-1]
-"""How the MessagePack of a patch begins that has no other field."""
+"""The MessagePack prefix of a patch that sets only ``spec.renewTime``."""
 _TIMES = re.compile(rb"\xa4time\xb4(.{20})", re.DOTALL).findall
 """The times in encoded managed fields."""
 _FRACTION = re.compile(r"\.\d{6}Z", re.ASCII).fullmatch
@@ -68,7 +68,7 @@ class _Owned(msgspec.Struct):
 NO_MARKS = Marks()
 _owned = msgspec.msgpack.Decoder(_Owned).decode
 _OWNER = 'k:{"uid":"%s"}'
-"""How managed fields name an owner."""
+"""The format of the key for an owner reference in managed fields."""
 _marks = msgspec.msgpack.Decoder(Marks).decode
 
 
@@ -76,14 +76,14 @@ class Alike(msgspec.Struct, frozen=True, eq=False):
     """What differs between equal writes of one kind."""
 
     texts: tuple[str, ...] = ()
-    """Paths of the object's own texts in the request: dotted field names, ``*`` for each element of a list. The stored
-    object has them at the same paths, unless ``moved`` names another."""
+    """Paths of the per-object strings (name, uid, address) in the request: dotted field names, ``*`` for each element
+    of a list. The stored object has them at the same paths, unless ``moved`` names another."""
     moved: tuple[tuple[str, str], ...] = ()
     """A path of ``texts``, and the path of that text in the stored object."""
     kept: tuple[str, ...] = ()
-    """Paths of texts that the current object has of its own, outside of its metadata and status. The result has them at
-    the same paths, but for those that ``texts`` replaces. Two more of these texts are the time of the write and the uid
-    of the object's owner."""
+    """Paths of per-object strings in the current object, outside its metadata and status. The result keeps them at the
+    same paths, unless ``texts`` replaces them. If this is set, the time of the write and the uid of the object's owner
+    also count as per-object strings."""
     keys: tuple[tuple[str, str], ...] = ()
     """A path of ``texts``, and the key by which managed fields name a list's element with that text."""
     creates: bool = False
@@ -94,13 +94,14 @@ class Alike(msgspec.Struct, frozen=True, eq=False):
     looks_at_spec: bool = False
     """Whether the result depends on the current spec."""
     allows: Callable[[Write, Marks, list[str]], bool] = lambda write, marks, texts: True
-    """Whether ``texts``, and after them those of the current object, meet the preconditions of the request, such as an
-    equal uid. ``marks`` are of the current object."""
+    """Whether the request's preconditions hold, such as a matching uid. It gets the write, the ``Marks`` of the current
+    object, and the strings at ``texts`` followed by those at ``kept``."""
     read: bodies.Reader = lambda body: None
     """A faster function that takes ``texts`` out of common bodies. If it returns None, ``take_out`` is used."""
     repeated: Callable[[bytes, list[str]], tuple[bytes, list[str]] | None] = lambda status, texts: None
-    """Takes those of ``texts`` out of the current status that it has as well. Returns the rest, and those of them that
-    the managed fields name. None: the write is only equal to another one of an object with the very same status."""
+    """Removes from the current status the per-object strings that the request repeats. Returns the remaining status,
+    and the removed strings that occur in managed fields. If it returns None, writes are equal only if their objects
+    have identical statuses."""
 
 
 def _binding(write: Write, marks: Marks, texts: list[str]) -> bool:
@@ -115,7 +116,7 @@ def _status(write: Write, marks: Marks, texts: list[str]) -> bool:
 
 
 def _renewal(write: Write, _marks: Marks, texts: list[str]) -> bool:
-    """Whether the patch says nothing but that the lease was renewed in this second, and that is news."""
+    """Whether the patch only sets ``renewTime``, to a new value within the current second."""
     moment, _, before, *_ = texts
     is_now = moment[:19] == rfc3339(write.call.now)[:-1] and bool(_FRACTION(moment[19:]))
     return is_now and moment != before and write.call.request.body.startswith(_RENEWAL)
@@ -185,14 +186,14 @@ class Template(msgspec.Struct, frozen=True, eq=False):
     base: str
     """The ``generateName`` of objects that the server names."""
     new: Object | None
-    """The object that the first write made. Quotas charge the others the same."""
+    """The object of the write that the template was made from. Quotas charge later equal writes by this object."""
     warnings: tuple[str, ...]
     labels: bytes = b""
     """The encoded labels that replace ``Seen.labels``."""
 
 
 class Seen(msgspec.Struct, frozen=True, eq=False):
-    """One write as the table sees it."""
+    """The cache key and the per-object strings of one write."""
 
     key: Hashable
     texts: list[str]
@@ -214,7 +215,7 @@ class EqualWrites:
         """Hashes of the keys that were seen once."""
 
     def finish(self, write: Write) -> bool:
-        """Give the write its result, if an equal one was worked out before."""
+        """Give the write its result from the template of an equal write. Returns whether there was a template."""
         alike = write.plan.alike
         if alike is None or not self._enabled:
             return False
@@ -233,7 +234,7 @@ class EqualWrites:
         return True
 
     def learn(self, write: Write) -> None:
-        """Keep what came of a write that took all stages."""
+        """Keep the result of a write that passed all stages as a template, if an equal write was seen before."""
         seen, change = write.seen, write.change
         if seen is None or change is None or change.parts is None or write.result is None:
             return
@@ -316,7 +317,7 @@ class EqualWrites:
 
 
 def _own_texts(write: Write, body: bytes) -> tuple[bytes, list[str]] | None:
-    """The body without the object's own texts, and these."""
+    """Returns the body with its per-object strings blanked, and those strings."""
     decoded = _decode(body)
     texts: list[str] = []
     return (_encode(decoded), texts) if take_out(decoded, write.plan.own, texts) else None
@@ -331,7 +332,7 @@ def _made(template: Template, texts: list[str]) -> Encoded:
 
 
 def _own(fields: dict[str, str] | None, template: Template, texts: list[str]) -> dict[str, str] | None:
-    """The indexed fields, with the object's own texts."""
+    """The indexed fields of the template, with this write's per-object strings filled in."""
     if fields is None or not template.own_fields:
         return fields
     return fields | {name: texts[which] for name, which in template.own_fields}
@@ -443,7 +444,7 @@ def _gaps(write: Write, alike: Alike) -> tuple[dict[Path, int], dict[str, tuple[
 
 
 def _below(gaps: dict[Path, int], part: str) -> dict[Path, int]:
-    """The gaps in one of the three parts of an object; "" is what is neither metadata nor status."""
+    """The gaps in ``part`` of an object: "metadata", "status", or "" for all other fields."""
     if part:
         return {place[1:]: which for place, which in gaps.items() if place[0] == part}
     return {place: which for place, which in gaps.items() if place[0] not in ("metadata", "status")}

@@ -33,8 +33,8 @@ from orchestrator.client.protocol import Response, Want
 from orchestrator.store.protocol import Change, Outcome, Result
 
 RETRY_SECONDS = 30.0
-"""How long a write that names no revision is prepared again after others changed its object. Upstream's requests end
-after a minute, of which this leaves half for what else they wait for."""
+"""How long a write without a resourceVersion is retried after conflicts. This is half of upstream's request timeout of
+one minute; the other half is left for other waits."""
 MAX_NAMES = 8
 """Generated names that are tried, as upstream."""
 GUARD = "ranges/services"
@@ -71,7 +71,7 @@ class Commits:
             if write.change is None or write.call.options.dry_run:
                 write.answer(_response(write, _unchanged(write)))
             elif write.before is not None and write.before is not _last(plain, write.key):
-                again.append(write)  # the write before it was refused, or is committed apart
+                again.append(write)  # the write that it builds on was refused, or is committed separately
             elif write.release is None:
                 plain.append(write)
             else:
@@ -83,9 +83,9 @@ class Commits:
         return again
 
     async def put(self, changes: Sequence[Change], actor: str) -> bool:
-        """Changes of the server's own, each on the condition of its revision: whether all were made.
+        """Commit the server's own changes, each conditional on its revision. Returns whether all succeeded.
 
-        The mirror has the objects as they are afterwards.
+        Afterwards the mirror has the current state of these objects.
         """
         why = cause_of(None, actor)
         caused = [msgspec.structs.replace(change, cause=why) for change in changes]
@@ -128,7 +128,7 @@ class Commits:
         if result is not None and result.outcome == Outcome.DONE:
             if write.marked is not None and change.parts is not None:
                 self._known.drop(change.key)
-                return False  # now the pod is removed
+                return False  # the deletionTimestamp is stored; the next attempt removes the pod
             write.release = None  # what was reserved belongs to the object now
             self._done(write, change, result.revision)
             return True
@@ -204,10 +204,11 @@ class AddressRanges:
         """The revision of the guard up to which every Service is in the mirror."""
         self._turn = asyncio.Lock()
         self.view = 0
-        """Grows when Services of other servers were read: reservations made before are void."""
+        """Incremented each time all Services are read from the store, which invalidates earlier reservations."""
 
     async def commit(self, views: Sequence[int], changes: Sequence[Change]) -> list[Result | None]:
-        """The result of each change, which was prepared at its view. None: it was not made and has to start again.
+        """Commit the changes. ``views`` has the value of ``view`` at which each was prepared. A result of None means
+        that the change was not made and its write has to start again.
 
         Each has a transaction of its own: if Services shared a revision, a client that resumes its watch after one of
         them could miss the others.

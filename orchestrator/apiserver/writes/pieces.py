@@ -13,7 +13,7 @@ from orchestrator.client.splice import map_header
 Path = tuple[str | int, ...]
 """Field names and positions in lists."""
 Gap = tuple[int, str]
-"""The number of the text that is filled in, and a format for it; "" is the text alone."""
+"""The index of the string that fills a gap, and a ``%`` format for it; with "" the string is inserted unchanged."""
 ANY = "*"
 """In a declared path it stands for each element of a list."""
 
@@ -21,9 +21,9 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 class Pieces:
-    """An encoded value. Every second piece is a gap, and ``gaps`` says which text belongs there.
+    """An encoded value with gaps. Every second piece is a gap, and ``gaps`` has the index of the string for each.
 
-    Texts that have a format come after all others: ``formatted`` says of which they are made.
+    ``fill`` appends one derived string to its input for each entry of ``formatted`` (source index and format).
     """
 
     __slots__ = ("formatted", "gaps", "pieces")
@@ -44,7 +44,7 @@ class Pieces:
 
 
 class Step(msgspec.Struct, frozen=True):
-    """One field on the way to texts."""
+    """One field on the path to the strings that ``take_out`` extracts."""
 
     name: str
     below: tuple[Step, ...]
@@ -56,7 +56,7 @@ class Step(msgspec.Struct, frozen=True):
 
 
 def steps_of(paths: Sequence[Sequence[str]]) -> tuple[Step, ...]:
-    """The way to the texts at all ``paths``: neighbours that begin with the same field share its step."""
+    """Builds a tree of steps from ``paths``. Consecutive paths that begin with the same field share one step."""
     groups: list[tuple[str, bool, list[Sequence[str]]]] = []
     for path in paths:
         in_list = len(path) > 1 and path[1] == ANY
@@ -70,7 +70,7 @@ def steps_of(paths: Sequence[Sequence[str]]) -> tuple[Step, ...]:
 def take_out(value: Any, steps: tuple[Step, ...], texts: list[str]) -> bool:
     """Move the texts that ``steps`` lead to into ``texts``, and leave "" in their places. An absent one counts as "".
 
-    False: there is something else than a text, or an empty one. ``value`` may be changed by then.
+    Returns False if it finds an empty string or a value of the wrong type; ``value`` may then be partly changed.
     """
     if value.__class__ is not dict:
         return False
@@ -107,7 +107,7 @@ def places(value: Any, path: Sequence[str], at: Path = ()) -> Iterator[Path]:
     elif path[len(at)] in value:
         yield from places(value[path[len(at)]], path, (*at, path[len(at)]))
     else:
-        yield (*at, ANY)  # absent: no place in any value
+        yield (*at, ANY)  # the field is absent: yield a path that matches nothing
 
 
 def pieces_of(value: Any, gaps: Mapping[Path, int], keys: Mapping[str, Gap] | None = None, texts: int = 0) -> Pieces:
@@ -137,8 +137,8 @@ def pieces_of(value: Any, gaps: Mapping[Path, int], keys: Mapping[str, Gap] | No
 def _split(
     value: Any, at: Path, gaps: Mapping[Path, int], above: set[Path], keys: Mapping[str, Gap], found: list[bytes | Gap]
 ) -> None:
-    """``above`` has the paths on the way to gaps. A value without gaps below it is encoded as a whole, unless ``keys``
-    is not empty."""
+    """``above`` has the paths of all ancestors of gaps. A value without gaps below it is encoded as a whole, unless
+    ``keys`` is not empty."""
     if at in gaps:
         found.append((gaps[at], ""))
     elif isinstance(value, dict) and (keys or at in above):

@@ -7,8 +7,8 @@
   reason to refuse: the write starts again from a fresh read.
 - A write that waits for an external service, such as a webhook, leaves the queue. When it returns, it goes on if its
   object is still at the revision that it saw; else it starts again.
-- Single requests do not wait behind bursts of batches: each of the two has a line of its own, with a bounded number of
-  pieces under way.
+- Single requests do not wait behind bursts of batches: single requests and batches have separate queues (``Line``).
+  Each processes a bounded number of pieces at a time; a piece is a group of writes that are committed together.
 """
 
 from __future__ import annotations
@@ -34,7 +34,8 @@ PREPARE_SECONDS = 0.005
 MAX_PIECE_WRITES = 512
 """Writes in one proposal: the disk works on one while the next is prepared."""
 MAX_PIECES = 2
-"""Pieces of a line under way at once. More would only wait at the store, in front of the other line's."""
+"""How many pieces (groups of writes that are committed together) of one ``Line`` may be in progress. More would only
+wait at the store, ahead of those of the other line."""
 MAX_TOGETHER = 128
 """Updates of one object in one proposal."""
 MAX_OUTSIDE = 4096
@@ -42,7 +43,7 @@ MAX_OUTSIDE = 4096
 
 
 class Line:
-    """Writes that wait for their turn."""
+    """A queue of waiting writes. There is one for single requests and one for batches."""
 
     __slots__ = ("pieces", "preparing", "ready", "turning", "waiting")
 
@@ -87,7 +88,7 @@ class Queue:
         self._keys: dict[str, deque[Write] | None] = {}
         """The keys under way, and the writes that wait for them."""
         self._sharing: dict[str, int] = {}
-        """For a key that several updates hold together: how many besides the last one."""
+        """For each key that several updates hold together: the number of these updates, minus one."""
         self._outside = 0
 
     def put(self, writes: Iterable[Write], *, single: bool) -> None:
@@ -170,7 +171,8 @@ class Queue:
 
     async def _round(self, line: Line, piece: list[Write]) -> list[Write]:
         """Prepare and commit. Returns the writes that have to start again."""
-        keys = [write.held for write in piece]  # a write that left may have returned with another key when this ends
+        # copied now: a write that leaves the queue may re-enter it with another key before this round ends
+        keys = [write.held for write in piece]
         again: list[Write] = []
         left: list[Write] = []
         try:

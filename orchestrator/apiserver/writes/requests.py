@@ -44,7 +44,8 @@ if TYPE_CHECKING:
     from orchestrator.apiserver.flowcontrol.control import FlowControl
 
 MANY = Identity("system:batch")
-"""Whose concurrency slot a message of many clients takes: none of them has more than one under way."""
+"""The identity whose concurrency slot a message from many clients takes. Each such client has at most one in
+progress."""
 
 T = TypeVar("T")
 
@@ -139,7 +140,7 @@ class Requests:
     def _serve(
         self, seat: Slot, batches: Sequence[Batch], make: Callable[[list[Response]], T], alone: ApiRequest | None
     ) -> asyncio.Future[T]:
-        """``alone``: the message, where it has one request."""
+        """``alone`` is the message itself if it carries a single request, otherwise None."""
         audit = self._audit
         records = None if audit is None else audit.begin(batches, None if alone is None else alone.origin)
 

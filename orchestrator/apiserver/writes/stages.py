@@ -163,7 +163,7 @@ class Plan(msgspec.Struct, frozen=True, eq=False):
     stored: Resource
     """The resource in the version in which its objects are stored."""
     form: Form | None
-    """The conversion between the two; None: they are the same, or a webhook converts."""
+    """Converts between the requested and the stored version; None if they are the same, or if a webhook converts."""
     checked: Resource
     """The resource whose rules validate the object: a custom kind's in the requested version, else the stored one."""
     plugins: tuple[Plugin, ...]
@@ -172,9 +172,9 @@ class Plan(msgspec.Struct, frozen=True, eq=False):
     alike: Alike | None
     """What equal writes have in common; None: they are not looked for."""
     own: tuple[Step, ...]
-    """The way to ``alike.texts``."""
+    """The paths in ``alike.texts``, compiled for ``take_out``."""
     kept: tuple[Step, ...]
-    """The way to ``alike.kept``."""
+    """The paths in ``alike.kept``, compiled for ``take_out``."""
     auditors: tuple[Auditor, ...]
     mirrored: bool
     """Whether the server keeps decoded copies of the kind (``Mirror``)."""
@@ -282,7 +282,7 @@ class Stages:
         return write.new or {}
 
     async def conclude(self, writes: list[Write]) -> list[Write]:
-        """The stages for all writes of a turn. Each is answered, but for those returned: they have to start again."""
+        """Charge quotas for a turn's writes, then commit and answer them. Returns those that must start again."""
         if self._quotas is not None:
             writes = await self._quotas.charge(writes)
         return await self._commits.commit(writes) if writes else []
@@ -350,7 +350,7 @@ class Stages:
             write.shown = encode({**seen, "metadata": kept})
 
     def prepare(self, write: Write) -> None:
-        """What only the server sets. Reserves addresses and ports."""
+        """Set the fields that only the server may set, and reserve addresses and ports."""
         obj, old = write.new, write.old
         assert obj is not None
         its = rules_of(write.resource)
@@ -461,7 +461,7 @@ def _is_converted(write: Write) -> bool:
 
 
 async def _ask(write: Write, *, mutates: bool) -> None:
-    """A dry run asks only those that change nothing elsewhere."""
+    """Run the plugins that call external services. A dry run skips plugins with side effects."""
     for plugin in write.plan.plugins:
         if plugin.outside and plugin.mutates is mutates and not (plugin.side_effects and write.call.options.dry_run):
             await plugin.run(write)

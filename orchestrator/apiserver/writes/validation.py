@@ -47,7 +47,7 @@ def _faults(write: Write, new: Object, old: Object | None) -> list[FieldError]:
 
 
 def takes_long(write: Write) -> bool:
-    """Validate an object of a custom kind; True: ``validate_in_slices`` has to. Raises Invalid."""
+    """Try to validate a custom object in one slice. Returns True if it needs ``validate_in_slices``. Raises Invalid."""
     try:
         with Slices():
             validate(write)

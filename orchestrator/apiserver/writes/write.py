@@ -43,7 +43,7 @@ class Action(msgspec.Struct, frozen=True, gc=False):
     verb: Verb | None = None
     """None: the request brings no object, as a delete."""
     fold: Callable[[Write, Catalog], None] | None = None
-    """What the admitted object does to the stored one, where it is not the stored one itself: a Binding, a Scale."""
+    """Applies the admitted object to the stored object, if the two are of different kinds (a Binding, a Scale)."""
     creates: bool = False
     """POST of an object: there is no current one, or the write is refused."""
     prepares: bool = True
@@ -69,7 +69,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
     key: str
     """Its key in the store; it ends with a slash while the name is yet to be generated."""
     held: str = ""
-    """The key that it holds in the queue: that of the time when it entered."""
+    """The key that the write holds in the queue: the value of ``key`` when the write entered it."""
     answers: Any = None
     """The ``Answers`` that its response goes to, at ``position``."""
     position: int = 0
@@ -116,10 +116,10 @@ class Write(msgspec.Struct, gc=False, eq=False):
     change: Change | None = None
     """What is committed; None: nothing changes."""
     marked: Encoded | None = None
-    """A pod that is removed at once, as its watchers see it before: with a deletionTimestamp. When this is committed,
-    the write starts again."""
+    """For a pod that is removed immediately: the pod with a deletionTimestamp, which is committed first so that
+    watchers see it. The write then starts again to remove the pod."""
     seen: Any = None
-    """How ``cache.EqualWrites`` recognises it; None: not at all."""
+    """The write's key and per-object strings for ``cache.EqualWrites``; None if the cache does not apply."""
 
     @property
     def resource(self) -> Resource:
@@ -153,19 +153,19 @@ class Write(msgspec.Struct, gc=False, eq=False):
         return self.fresh or self.current is None or (self.change is not None and not self.call.options.dry_run)
 
     def take(self, value: Value | None) -> None:
-        """Go on from ``value``, just read from the store: from the first stage unless it is what the write has seen."""
+        """Make the freshly read ``value`` current. Restarts the write if its stages have run on another revision."""
         seen = 0 if self.current is None else self.current.mod_revision
         if self.stage and seen != (0 if value is None else value.mod_revision):
             self.restart()
         self.current, self.fresh = value, True
 
     def follow(self, before: Write) -> None:
-        """Go on from the object that ``before`` makes, if it is to be put."""
+        """Base this write on the uncommitted result of ``before``, if that write updates the object."""
         current, change, made = before.current, before.change, before.result
         if current is None or change is None or change.parts is None or made is None:
             return
         if _AFTER in self.call.request.body:
-            return  # the caller names this very number as the revision, which must be refused
+            return  # the client may have sent the sentinel ``AFTER`` as its revision, which must be refused
         fields = current.fields if change.fields is None else change.fields
         self.current = Value(
             current.key, made.parts(), AFTER, current.create_revision, current.version + 1, fields, change.lease

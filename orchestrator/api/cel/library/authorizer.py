@@ -19,7 +19,7 @@ Decide = Callable[[dict[str, Any]], str | None]
 
 
 class Asked(msgspec.Struct, frozen=True, eq=False):
-    """A check that lacks its verb."""
+    """An access check under construction: it has the fields given so far, but no verb yet."""
 
     decide: Decide
     fields: Mapping[str, str] = {}

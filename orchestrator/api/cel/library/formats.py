@@ -39,7 +39,7 @@ def _prefix(check: Check) -> Check:
 
 
 def _parsed(parse: Callable[[str], object], message: str = "") -> Check:
-    """``message`` "": the parser's own."""
+    """A check that calls ``parse``. It reports a failure with ``message``, or with the parser's error if that is ""."""
 
     def faults(text: str) -> list[str]:
         try:

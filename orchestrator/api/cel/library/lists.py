@@ -138,7 +138,8 @@ def _end(place: int) -> Callable[[list[Any]], Optional]:
 
 
 def _of_kinds(name: str, id: str, kinds: tuple[str, ...], work: Callable[..., Any], result: str = "") -> list[Overload]:
-    """``id`` and ``result`` are for each kind; ``result`` "": the kind itself."""
+    """One overload for each item type in ``kinds``, which is inserted into ``id``. The result type is ``result``, or
+    the item type if that is ""."""
     return [method(name, id.format(kind), f"list({kind}) -> {result or kind}", work) for kind in kinds]
 
 

@@ -17,7 +17,7 @@ class Coverage(msgspec.Struct, frozen=True, eq=False):
     """Which requests of one kind are covered."""
 
     resources: tuple[tuple[frozenset[str], Resource], ...]
-    """Names of objects (none: all), and the resource by which the policy knows them. The first that fits counts."""
+    """Pairs of object names (empty: all names) and the resource that the policy matches. The first match applies."""
     excluded: frozenset[str] = frozenset()
     """Names of objects that are not covered."""
     namespaces: Selector = EVERYTHING

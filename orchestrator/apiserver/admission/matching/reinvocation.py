@@ -17,13 +17,13 @@ class Invoked(msgspec.Struct):
     due: set[Hashable] = msgspec.field(default_factory=set)
     """The webhooks or policies that have to run again, because the object has changed since."""
     last: Object | None = None
-    """The object after the first run of all."""
+    """A copy of the object after the first pass through all the webhooks, or all the policies."""
 
     def changed(self) -> None:
         self.due |= self.unchanged
         self.unchanged = set()
 
     def compare(self, obj: Object | None) -> None:
-        """Notice what others changed after the first run."""
+        """Mark the webhooks or policies as due if other plugins have changed the object since the first pass."""
         if self.unchanged and self.last != obj:
             self.changed()

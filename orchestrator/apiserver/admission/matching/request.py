@@ -33,7 +33,7 @@ def old_of(write: Write) -> Object | None:
 
 
 def is_admitted(write: Write) -> bool:
-    """Whether admission has nothing to see: there is no object to delete, or its eviction was admitted before."""
+    """Whether a delete skips admission, because the object does not exist or its eviction was already admitted."""
     return write.action.operation is Operation.DELETE and (write.old is None or write.action is EVICTED)
 
 

@@ -16,7 +16,7 @@ NAMESPACE_NAME = "kubernetes.io/metadata.name"
 
 
 def selector_of(selector: Object | None) -> Selector:
-    """Everything, if the selector is invalid: rather select too many requests than too few."""
+    """Parses a selector. An invalid one matches everything: selecting too many requests is safer than too few."""
     try:
         return from_label_selector(selector or {})
     except SelectorError:

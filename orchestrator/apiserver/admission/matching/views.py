@@ -69,7 +69,7 @@ def patched(kinds: Catalog, obj: Object, patch: Any, resource: Resource, subreso
 
 
 def settled(kinds: Catalog, obj: Object, made: Object, resource: Resource, subresource: str) -> Object:
-    """What a webhook or a policy made of ``obj``: with the types of its kind, without unknown fields, with defaults.
+    """Type-checks, prunes and defaults ``made``, the result of mutating ``obj`` by a webhook or a policy.
 
     Raises InternalError.
     """

@@ -149,7 +149,7 @@ def _images(spec: Object) -> list[tuple[str, str]]:
 
 
 def _explicit(policy: Policy, labels: Object) -> str:
-    """The parts of a policy that labels set, without privileged ones."""
+    """The modes that the labels set explicitly, as ``mode=standard`` text. Privileged modes are left out."""
     return ", ".join(
         f"{mode}={standard}"
         for position, (mode, standard) in enumerate(policy._asdict().items())

@@ -101,7 +101,7 @@ class Candidate(msgspec.Struct, frozen=True, eq=False):
 
 
 class Configurations:
-    """One per server. ``changed`` is called when other requests than before may be covered."""
+    """The policies of one server. ``changed`` is called when the set of covered requests may have changed."""
 
     def __init__(self, mirror: Mirror, kinds: Catalog, changed: Callable[[], None]) -> None:
         self._mirror = mirror

@@ -89,7 +89,7 @@ class Mutating:
                 made = json_patch.apply(obj, patch)
             except json_patch.PatchError as error:
                 if "test failed" in str(error):
-                    return  # the author tests whether the object needs the patch
+                    return  # a failed ``test`` operation means that the patch does not apply to this object
                 raise Unmergeable(f"JSON Patch: {error}") from error
         else:
             configuration = evaluation.result(mutation["applyConfiguration"]["expression"].strip(), CONFIGURATION)

@@ -34,7 +34,7 @@ def invalid(write: Write, denial: Denial) -> errors.StatusError:
 
 
 def unchanged(write: Write, denials: Sequence[Denial]) -> errors.StatusError:
-    """What is answered if mutating policies fail."""
+    """The error response for a write whose mutating policies failed."""
     messages = [_mutating(each) for each in denials]
     return _refused(write, messages[0], denials[0].reason or "Forbidden", 403, messages)
 

@@ -84,7 +84,7 @@ class Webhook(msgspec.Struct, frozen=True, eq=False):
     """Whether it may be called in a dry run."""
     reinvoked: bool
     version: str
-    """The version of ``AdmissionReview`` that it is sent; "" if it knows none that this server knows."""
+    """The ``AdmissionReview`` version to send; "" if the webhook and this server have no version in common."""
 
 
 class Invocation(msgspec.Struct, frozen=True, eq=False):
@@ -95,7 +95,7 @@ class Invocation(msgspec.Struct, frozen=True, eq=False):
 
 
 class Configurations:
-    """One per server. ``changed`` is called when other requests than before may be covered."""
+    """The webhooks of one server. ``changed`` is called when the set of covered requests may have changed."""
 
     def __init__(self, mirror: Mirror, kinds: Catalog, changed: Callable[[], None]) -> None:
         self._mirror = mirror
