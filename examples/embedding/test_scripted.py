@@ -21,7 +21,7 @@ POD = {
 
 
 async def worker(stage):  # runs as the container and ends it by returning
-    stage.log(f"mode {stage.env['MODE']}")  # a line of the container's log, with its time
+    stage.log(f"mode {stage.env['MODE']}")  # a line of the container's log, with its time; stderr=True too
     stage.http["/healthz"] = (200, "ok")  # the answer to probes and port-forward
     stage.ready = False  # also healthy, cpu_millis and memory_bytes, which probes and metrics read
     await stage.sleep(30)  # on the cluster's clock

@@ -12,9 +12,6 @@ from tests.actors.exploration import explore
 from tests.actors.ledger import Ledger, Violation, check
 
 ROOT = Path(__file__).parents[2]
-MUTANTS = sorted(
-    patch for suite in ("actors", "nodes") for patch in (ROOT / "tests" / suite / "mutants").glob("*.patch")
-)
 
 
 @pytest.mark.parametrize("seed", range(6))
@@ -41,12 +38,6 @@ def test_a_ledger_that_breaks_a_promise_is_found_out() -> None:
     ):
         with pytest.raises(Violation, match=why):
             check(broken, [])
-
-
-@pytest.mark.parametrize("patch", MUTANTS, ids=lambda path: path.stem)
-def test_each_planted_bug_still_applies(patch: Path) -> None:
-    done = subprocess.run(["git", "apply", "--check", str(patch)], cwd=ROOT, capture_output=True, text=True)
-    assert done.returncode == 0, f"make the patch anew: {done.stderr}"
 
 
 def test_the_explorer_counts_what_passed() -> None:

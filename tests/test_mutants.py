@@ -1,0 +1,15 @@
+"""The planted bugs of all suites follow the code that they change."""
+
+import subprocess
+
+import pytest
+
+from tests.mutants import ROOT
+
+PATCHES = sorted((ROOT / "tests").glob("*/mutants/*.patch"))
+
+
+@pytest.mark.parametrize("patch", PATCHES, ids=lambda path: f"{path.parents[1].name}-{path.stem}")
+def test_each_planted_bug_still_applies(patch):
+    done = subprocess.run(["git", "apply", "--check", str(patch)], cwd=ROOT, capture_output=True, text=True)
+    assert done.returncode == 0, f"make the patch anew: {done.stderr}"
