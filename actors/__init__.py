@@ -7,9 +7,9 @@ The library is independent of ``orchestrator``, which is built on it. The number
   (addresses), ``many`` (asks many refs), ``system`` (starts and stops everything), ``errors``.
 - Message delivery: ``codec`` (frames), ``call`` and ``trace`` (their header), ``accepted`` (the message types of an
   actor), ``mailbox`` (bounds and overflow policies), ``runtime`` (the services that actors share), ``cell`` (the
-  runtime state of one actor), ``worker`` (the tasks that run handlers), ``parked`` (their rest), ``current`` (the
-  running actor), ``asks`` (pending replies), ``dead_letters``, ``heap`` (keeps freed memory), ``compiled`` (uses the
-  functions of ``native.c``).
+  runtime state of one actor), ``worker`` (the tasks that run handlers), ``parked`` (how idle workers wait), ``current``
+  (the running actor), ``asks`` (pending replies), ``dead_letters``, ``heap`` (keeps freed memory), ``compiled`` (uses
+  the functions of ``native.c``).
 - Life cycle: ``supervision`` (child specs and strategies as data), ``overseer`` (creates instances), ``lifecycle``
   (starts and stops them), ``keeper`` (restarts them), ``keyed`` (an actor for each key), ``exit`` (why they ended),
   ``links``, ``owned`` (their tasks), ``abandon`` (work that nobody waits for), ``timer``, ``clock``, ``drain``
@@ -18,7 +18,7 @@ The library is independent of ``orchestrator``, which is built on it. The number
 - Observability: ``log``, ``statistics``, ``metrics`` (Prometheus), ``spans`` (OpenTelemetry), ``watchdog`` (blocked
   event loop).
 - Built on the above: ``names``, ``groups``, ``stream``, ``topic``, ``router`` with ``ring`` (consistent hashing),
-  ``pool``, ``jobs`` with ``job`` (jobs that are kept), ``machine`` (state machines), ``blocking`` (threads and
+  ``pool``, ``jobs`` with ``job`` (stored jobs), ``machine`` (state machines), ``blocking`` (threads and
   processes).
 - For tests of applications: ``testing``.
 
@@ -197,7 +197,7 @@ __all__ = [
 ]
 
 _LATER = {"Jobs": "jobs", **dict.fromkeys(("Job", "JobRules", "JobState", "JobStatus", "submit"), "job")}
-"""Names that few programs use, with their modules, which are imported when they are needed."""
+"""The module of each rarely used name. The module is imported only when the name is first used."""
 
 
 def __getattr__(name: str) -> object:

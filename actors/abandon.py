@@ -8,7 +8,7 @@ from types import TracebackType
 from actors.errors import Refused
 
 ABANDONED = "abandoned"
-"""The code of the refusal that such work ends with."""
+"""The code of the ``Refused`` error that an abandoned block raises."""
 
 
 class Abandonable:
@@ -22,7 +22,10 @@ class Abandonable:
         self.abandoned = False
 
     def abandon(self) -> None:
-        """Cancel the block where it waits. One that has not begun does not begin; one that has ended is unaffected."""
+        """Cancel the block at its current ``await``.
+
+        A block that has not begun raises on entry. A block that has ended is unaffected.
+        """
         if self._inside and not self.abandoned:
             self._timeout.reschedule(0.0)
         self.abandoned = True

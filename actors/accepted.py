@@ -9,8 +9,8 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 def accepted_types(cls: type, root: type) -> tuple[type, ...] | None:
     """The types accepted by ``receive`` of ``cls`` and its bases below ``root``; None if it may accept any.
 
-    That is so without an annotation, and for ``Any`` or a type that is not known at run time. An actor without
-    ``receive`` may set it in its constructor.
+    It may accept any type if it has no annotation, or if the annotation is ``Any`` or a type that is not known at run
+    time. The result is also None for a class without ``receive``, because its constructor may assign the method.
     """
     found: list[type] = []
     for base in cls.__mro__[: cls.__mro__.index(root)]:
@@ -25,7 +25,7 @@ def accepted_types(cls: type, root: type) -> tuple[type, ...] | None:
 
 
 def annotated_types(receive: Any) -> list[type] | None:
-    """The types in the annotation of the method's argument; None if there is none or it may be any."""
+    """The types in the annotation of the method's argument; None if it has no annotation or accepts any type."""
     code = getattr(receive, "__code__", None)
     if code is None or code.co_argcount < 2:
         return None
@@ -33,7 +33,7 @@ def annotated_types(receive: Any) -> list[type] | None:
         hint = get_type_hints(receive).get(code.co_varnames[1])
     except Exception:  # Names that only a type checker knows, or types that cannot be evaluated
         return None
-    hint = getattr(hint, "__value__", hint)  # of an alias declared with ``type``
+    hint = getattr(hint, "__value__", hint)  # Resolves an alias declared with ``type``.
     hints = get_args(hint) if get_origin(hint) in (Union, UnionType) else (hint,)
     types = [get_origin(hint) or hint for hint in hints]
     if not all(isinstance(type_, type) and type_ not in (Any, object) for type_ in types):

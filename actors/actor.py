@@ -29,7 +29,7 @@ class Actor:
         """Handle one message. The return value is the reply to an ``Ask``.
 
         A message whose type is not in the annotation of ``message`` becomes a dead letter and is refused to its asker.
-        For further cases ``return await super().receive(message)`` does the same.
+        To reject any other message in the same way, use ``return await super().receive(message)``.
         """
         raise Refused(UNHANDLED, f"{type(self).__qualname__} has no case for {type(message).__qualname__}")
 

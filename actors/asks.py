@@ -20,10 +20,10 @@ Answer = tuple[int, bytes]
 """Status and body."""
 
 MAX_SHARED_TIMERS = 64
-"""Timeouts with a shared timer. Asks with other timeouts get a timer each."""
+"""How many different timeouts get a shared timer. Asks with other timeouts get a timer each."""
 
 OpenAsk = tuple[int, bytes, "asyncio.Future[Answer]", "Deadlines"]
-"""Correlation ID, the encoded call of its frame, the reply slot, and the deadlines with the same timeout."""
+"""A pending ask: its correlation ID, its encoded ``Call``, the reply's future, and its timeout's ``Deadlines``."""
 
 
 class Deadlines:
@@ -53,7 +53,7 @@ class Asks:
         self._most_shared = MAX_SHARED_TIMERS
         self.waiting: dict[int, asyncio.Future[Answer]] = {}
         self.withdraw: Callable[[int], object] = lambda correlation: None
-        """Called for an ask that is given up before its answer, to tell the node to which it was sent."""
+        """Called when the asker stops waiting before the reply, to notify the node that received the ask."""
 
     def open(self, seconds: float, trace: Trace | None, slot: Any = None) -> OpenAsk:
         """Reserve a reply slot: a new future, or ``slot`` for an ask from another node."""
@@ -92,7 +92,7 @@ class Asks:
             if deadlines.timer is not None:
                 deadlines.timer.cancel()
         self._deadlines.clear()
-        self._most_shared = 0  # A shared timer of a later ask would outlive it.
+        self._most_shared = 0  # A shared timer created after the stop would outlive its ask.
 
     def _new_deadlines(self, seconds: float) -> Deadlines:
         deadlines = Deadlines(seconds, len(self._deadlines) < self._most_shared)

@@ -62,7 +62,7 @@ class IdleTimer(Protocol):
 
 
 class Instance(Protocol):
-    """What the modules below ``actor`` call of an ``Actor``."""
+    """The part of ``Actor`` that lower-level modules use, since they cannot import ``actor``."""
 
     async def start(self) -> None: ...
     async def receive(self, message: Any) -> Any: ...
@@ -147,7 +147,7 @@ class Cell:
         self.exit: Exit | None = None  # how the instance ended, or must end after its start
         self.closed = False  # accepts no more messages
         self.scheduled = True  # in the ready queue, or must not be put there
-        self.interrupted = False  # signals, a pause or the end precede the next message
+        self.interrupted = False  # a signal, a pause or the instance's end must be handled before the next message
         self.stop_ordered = False  # not restarted any more
         self.started = 0.0
         self.dead: asyncio.Future[None] | None = None
@@ -159,22 +159,22 @@ class Cell:
         self.worker: asyncio.Task[Any] | None = None  # the task that runs it
         self.frame: Frame | None = None  # the frame being handled
         self.trace: Trace | None = None
-        self.asking: Cell | Ref[Any] | None = None  # the actor for which it waits; a Ref if on another node
+        self.asking: Cell | Ref[Any] | None = None  # the actor that the handler waits for; a Ref if remote
         self.held: Ref[Any] | None = None  # the actor for which it waits between handlers, see ``pause``
         self.asked = 0  # the correlation ID of the ask for which it waits
         self.cancelled = False  # by the library
         # The instance and what it owns, written by the modules that manage them
         self.actor: Instance | None = None
         self.receive: Callable[[Any], Any] = _no_instance
-        self.routes: Routes  # of the messages that the instance accepts
+        self.routes: Routes  # how to decode each message type that the instance accepts
         self.keeper: Children | None = None
         self.links: dict[Linked, None] | None = None
-        self.tasks: dict[asyncio.Future[Any], bool] | None = None  # with whether a drain waits for it
+        self.tasks: dict[asyncio.Future[Any], bool] | None = None  # True: a drain waits for this task
         self.timers: dict[Handle, None] | None = None
         self.silence: IdleTimer | None = None
         self.source: random.Random | None = None
         self.stash: deque[Frame] | None = None
-        self.envelopes = NO_ENVELOPES  # by type, of the messages that the actor sends
+        self.envelopes = NO_ENVELOPES  # the encoded envelope of each message type that the actor sends
         # Statistics, written by ``worker``, ``keeper`` and ``owned``
         self.restarts = 0
         self.crashes = 0
@@ -279,7 +279,7 @@ class Cell:
         if self.state is STARTING:  # otherwise it was stopped meanwhile
             self.become_ended()
             self.exit = exit_
-        self.notify_watchers(exit_, True)  # those that began to watch during the start
+        self.notify_watchers(exit_, True)  # watchers that were added during the failed start
         self.started = self.system.clock.monotonic()
 
     def give_up(self, exit_: Exit) -> None:

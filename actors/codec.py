@@ -89,9 +89,9 @@ class Codec:
         self._decoders: dict[type[Message], Callable[[bytes], Any]] = {}
         self.replies: dict[type[Message], Callable[[bytes], Any]] = {}
         self._types: dict[type[Message], Route] = {}
-        self.routes: Routes = {}  # those of one type share a ``Route``
+        self.routes: Routes = {}  # All envelopes of one message type share a ``Route``.
         self.tables: dict[type, Routes] = {}
-        """The routes to the actors of each class."""
+        """For each actor class, the table by which its actors decode messages."""
         self._accepted: dict[type, tuple[type, ...]] = {}
         watch_types(self)
 
@@ -183,7 +183,7 @@ class Codec:
         return route
 
     def add_table(self, receiver: type, accepted: tuple[type, ...] | None) -> Routes:
-        """Add the routes to the actors of a class that accepts only messages of some types, or any if it is None."""
+        """Create the route table of the actor class ``receiver``. If ``accepted`` is None, it accepts all types."""
         if accepted is None:
             self.tables[receiver] = self.routes
         else:
@@ -192,7 +192,7 @@ class Codec:
         return self.tables[receiver]
 
     def route_in(self, routes: Routes, envelope: bytes, receiver: type) -> Route:
-        """Find a route that is missing in ``routes``. For a type that the actors do not accept it raises an error."""
+        """Find a route that is missing in ``routes``. Its ``decode`` raises if ``receiver`` rejects the type."""
         route = self.route(envelope)
         if routes is self.routes or route.decode is None:
             return route

@@ -69,7 +69,7 @@ async def handle_batch(self: Workers, cell: Cell, routes: Routes, count: int) ->
 
 
 async def returned(result: Any) -> Any:
-    """Stands for a handler that has returned ``result``."""
+    """A coroutine that takes the place of a handler which has already returned ``result``."""
     return result
 
 
@@ -79,7 +79,7 @@ async def _raised(error: Exception) -> Any:
 
 @types.coroutine
 def resumed(handler: Coroutine[Any, Any, Any], awaited: Any) -> Generator[Any, Any, Any]:
-    """The rest of a handler that has run until it first had to wait, for ``awaited``."""
+    """Continue ``handler``, which has already run up to its first suspension and now waits for ``awaited``."""
     thrown: BaseException | None
     while True:
         try:

@@ -74,9 +74,10 @@ class Context:
 
     @property
     def random(self) -> random.Random:
-        """The system's random source; in a seeded system one of the actor's own.
+        """A random number generator: the system's, or in a seeded system a separate one for this actor.
 
-        It is then seeded with the system's seed, the path, and the number of earlier actors at that path.
+        The separate generator is seeded with the system's seed, the path, and the number of earlier actors at that
+        path.
         """
         cell = self._cell
         if cell.source is None:
@@ -156,7 +157,8 @@ class Context:
     def while_asked(self) -> AbstractAsyncContextManager[None]:
         """``async with self.context.while_asked():`` cancels its block when the asker does not wait any more.
 
-        The block then raises ``Refused("abandoned")``, so that the actor continues. That of a tell is never cancelled.
+        The block then raises ``Refused("abandoned")``, so that the actor continues. In the handler of a tell, the block
+        is never cancelled.
         """
         self._frame("abandon")
         block = Abandonable()
@@ -222,7 +224,8 @@ class Context:
     def send_after(self, seconds: float, message: Tell, to: Ref[Any] | None = None, *, activity: bool = True) -> Timer:
         """Send ``message`` to this actor, or to ``to``, after ``seconds``, unless the instance ends before.
 
-        With ``activity=False`` a receiver on this node stays idle, for ``receive_timeout`` and ``Keyed``.
+        With ``activity=False`` the message does not reset the idle time of a receiver on this node, which
+        ``receive_timeout`` and ``Keyed`` measure.
         """
         return Timer(self._cell, to or self._cell.ref, message, seconds, None, activity)
 
@@ -237,7 +240,7 @@ class Context:
     ) -> Timer:
         """Send ``message`` every ``seconds`` without drift, first after ``first`` seconds (default: ``seconds``).
 
-        ``activity`` is that of ``send_after``.
+        ``activity`` has the same meaning as in ``send_after``.
         """
         return Timer(self._cell, to or self._cell.ref, message, seconds if first is None else first, seconds, activity)
 
@@ -296,7 +299,7 @@ class Context:
         return ELSEWHERE
 
     def _frame(self, purpose: str) -> Frame:
-        """The frame of the message whose handler calls."""
+        """The frame of the message being handled. Raises ``RuntimeError`` outside of a handler."""
         cell = self._cell
         if cell.frame is None or not current.handling(cell):
             raise RuntimeError(f"expected to be in the handler of a message: there is nothing to {purpose}")
@@ -325,7 +328,8 @@ class Context:
     async def commit(self) -> None:
         """Save the actor's ``Durable`` fields now, and wait until they are stored. Raises ``StoreFailed``.
 
-        The reply to an ask does so by itself. Call this before other effects, such as messages to other actors.
+        The fields are saved automatically before the reply to an ask is sent. Call this before other effects, such as
+        messages to other actors.
         """
         await self._durable().commit()
 

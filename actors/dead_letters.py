@@ -31,7 +31,10 @@ class DeadLetter(msgspec.Struct, frozen=True):
 
 
 class DeadLetters:
-    """``capacity_of`` gives the capacity of the mailbox at a path, for the error in the asker."""
+    """Reports undeliverable messages.
+
+    ``capacity_of`` returns the capacity of the mailbox at a path, for the ``MailboxFull`` that the asker gets.
+    """
 
     def __init__(self, codec: Codec, asks: Asks, clock: Clock, capacity_of: Callable[[str], int]) -> None:
         self._codec = codec

@@ -21,14 +21,14 @@ POLL_SECONDS = 0.01
 async def drain(top: Cell, seconds: float, goes_on: Callable[[], bool] = lambda: False) -> bool:
     """Wait at most ``seconds`` until ``top`` and the actors below it have no work, and ``goes_on`` returns False.
 
-    Returns whether that came about. Actors on other nodes cannot be looked at all at once: they count as finished when
-    they had no work in two successive rounds, and have handled nothing in between.
+    Returns False on timeout. Actors on other nodes cannot all be checked at the same instant: they count as finished
+    when they had no work in two successive rounds, and have handled nothing in between.
     """
     clock = top.system.clock
     deadline = clock.monotonic() + seconds
     busy: Cell | None = None
     before: list[int | None] = []
-    await asyncio.sleep(0)  # for messages that other threads have sent
+    await asyncio.sleep(0)  # Lets messages that other threads have sent reach their mailboxes.
     while True:
         if busy is None or not has_work(busy):
             busy = next(filter(has_work, family(top)), None)
@@ -75,7 +75,7 @@ def family(top: Cell) -> Iterator[Cell]:
 
 
 async def _handled_elsewhere(top: Cell, seconds: float) -> list[int | None]:
-    """``handled_if_idle`` of each placed actor, from its node."""
+    """For each actor that was spawned on another node, ask that node for the actor's ``handled_if_idle``."""
     questions = [getattr(cell.actor, "_handled_there", None) for cell in family(top)]
     answers = [_answer(question(seconds)) for question in questions if question is not None]
     return await asyncio.gather(*answers) if answers else []
@@ -84,5 +84,5 @@ async def _handled_elsewhere(top: Cell, seconds: float) -> list[int | None]:
 async def _answer(question: Awaitable[int | None]) -> int | None:
     try:
         return await question
-    except ActorError:  # If the node is lost, its stand-ins end and are not asked again.
+    except ActorError:  # If the node is lost, the local proxies of its actors end and are not asked again.
         return None

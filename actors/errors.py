@@ -125,7 +125,7 @@ class StoreFailed(ActorError):
 
 
 class LeaseLost(StoreFailed):
-    """The lease of this system in a shared store is over: others may hold its keys."""
+    """The lease of this system in a shared store is over: other systems may now run its keyed actors."""
 
 
 class StateUnreadable(ActorError):

@@ -19,7 +19,7 @@ INTENSITY = "intensity"
 LINKED = "linked"
 """A linked instance ended abnormally."""
 MOVED = "moved"
-"""Another node may hold the actor's key now."""
+"""The actor of this key may now run on another node."""
 MISSING = "missing"
 """There was no such actor."""
 SYSTEM_STOPS = "its system stops"
@@ -27,7 +27,7 @@ SYSTEM_STOPS = "its system stops"
 
 
 MAX_ERROR_CHARACTERS = 2000
-"""The description of an exception is cut there: it travels to watchers, askers and other nodes."""
+"""An exception's description is truncated to this length, because it is sent to watchers, askers and other nodes."""
 
 
 def describe(error: BaseException) -> str:

@@ -24,15 +24,15 @@ class JobRules(msgspec.Struct, frozen=True):
     """How a ``Jobs`` actor treats its jobs."""
 
     attempts: int = 5
-    """A job whose worker crashes, or takes longer than ``job_seconds``, is repeated until it had so many attempts."""
+    """A job whose worker crashes, or takes longer than ``job_seconds``, gets at most this many attempts."""
     backoff: Backoff = Backoff(1.0, 300.0)
     """The delay before each further attempt."""
     per_second: float | None = None
-    """At most so many jobs begin in a second, evenly distributed."""
+    """At most this many jobs begin in a second, evenly distributed."""
     keep_seconds: float = 3600.0
-    """A submitted job is forgotten so long after its end, with its result."""
+    """A submitted job and its result are deleted this many seconds after the job has ended."""
     capacity: int = 100_000
-    """Beyond so many jobs, finished ones included, new ones are refused ("full")."""
+    """Beyond this many jobs, finished ones included, new ones are refused ("full")."""
 
     def __post_init__(self) -> None:
         if self.attempts < 1 or self.capacity < 1 or (self.per_second is not None and self.per_second <= 0):
@@ -73,7 +73,7 @@ class Record(msgspec.Struct):
 
     id: str
     number: int
-    """In the order of submission."""
+    """A sequence number: jobs are numbered in the order of submission."""
     type: str
     body: bytes
     priority: int = 0
@@ -137,8 +137,8 @@ class Job(Generic[R]):
     async def result(self, timeout: float = RESULT_SECONDS) -> R:
         """Wait for the end of the job and return its result.
 
-        Raises ``Refused``: as the worker did, or "crashed", "cancelled" or "unknown job". Raises ``AskTimeout`` if it
-        has not ended in time, and ``Down``; either does not affect the job.
+        Raises the worker's ``Refused``, or ``Refused`` with the code "crashed", "cancelled" or "unknown job". Raises
+        ``AskTimeout`` if it has not ended in time, and ``Down``; neither affects the job.
         """
         body = await self.ref.ask(Result(self.id), timeout)
         result: R = self.ref._system.codec.reply_decoder(self.kind)(body)

@@ -59,7 +59,7 @@ class Work:
         self.message = message  # None for a submitted job, which is decoded for each attempt
         self.trace = current.current_cause()
         self.worker: Ref[Any] | None = None
-        self.waiting: Abandonable | None = None  # for the reply of the worker
+        self.waiting: Abandonable | None = None  # the block that waits for the worker's reply
         self.progress: Any = None
         self.answers: dict[int, None] = {}  # the correlation IDs of those who wait for the result
 
@@ -83,7 +83,7 @@ class Jobs(Pool):
         self._attempts: set[asyncio.Task[None]] = set()
         self._last = 0
         self._next_begin = 0.0
-        self._waits = self._forgets = False  # whether a ``Begin`` and a ``Forget`` are due
+        self._waits = self._forgets = False  # whether a ``Begin`` and a ``Forget`` are scheduled
 
     async def start(self) -> None:
         await super().start()
@@ -145,7 +145,7 @@ class Jobs(Pool):
         return None
 
     def _has_work(self) -> bool:
-        """Jobs that have begun, and those that a stop would lose."""
+        """Whether an attempt is running, or a stop would lose an unfinished job that is not stored."""
         stored = self.context.system.journal is not None
         lost = (job for job in self._jobs.values() if not stored or job.message is not None)
         return bool(self._attempts) or any(not job.record.state.ended for job in lost)
@@ -210,7 +210,7 @@ class Jobs(Pool):
         heapq.heappush(self._ready, (-record.priority, record.number, record.id))
 
     def _waiting(self, id: str, number: int) -> Work | None:
-        """The job, unless it was cancelled meanwhile. Another one may have got its ID."""
+        """The job if it still waits, otherwise None. ``number`` tells it from a later job with the same ID."""
         job = self._jobs.get(id)
         return job if job and job.record.number == number and job.record.state is JobState.WAITING else None
 
@@ -352,7 +352,7 @@ class Jobs(Pool):
             self._answer(job)
 
     def _left(self, job: Work, correlation: int) -> None:
-        """An asker has its answer or does not wait any more. A job that was its own message ends then."""
+        """Forget an asker that no longer waits. Cancel the job if it is unfinished and did not come by ``submit``."""
         job.answers.pop(correlation, None)
         if job.message is not None and not job.record.state.ended:
             self._end(job, JobState.CANCELLED)
@@ -420,6 +420,6 @@ class Jobs(Pool):
         return self.context.later(wait(), "store a job")
 
     def _learn(self, failure: StoreFailed | None) -> None:
-        """Begin anew with what is stored if a change was lost."""
+        """Crash if a write to the store failed, so that the next instance starts from the stored jobs."""
         if failure is not None:
             self.context.end(Exit(CRASHED, f"its jobs were not stored: {failure}"))

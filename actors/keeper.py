@@ -235,7 +235,7 @@ class Keeper:
     async def _take_down(self, cell: Cell, cause: Exit) -> None:
         """End the instance of ``cell`` before its restart."""
         if self.children.get(cell.name) is not cell:
-            return  # It was stopped while others were taken down.
+            return  # The child was stopped for good while its siblings were being ended.
         exit_ = Exit(SHUTDOWN, f"its sibling ended: {cause.error}")
         if cell.state is State.ENDED and cell.exit is not None:
             exit_ = cell.exit

@@ -30,10 +30,10 @@ class Keyring(Keeper):
         self._idle_seconds = keyed.idle_seconds
         actor: Any = keyed.actor
         self._template = actor if isinstance(actor, ChildSpec) else child(actor)
-        self._template.check_arguments("key")  # now, and not when the first message arrives
+        self._template.check_arguments("key")  # Fails now instead of at the first message.
         claims = cell.system.claims
-        self._claims = None if claims is None or claims.holds(cell) else claims  # where other systems have keys, too
-        self._next: dict[str, Cell] = {}  # by name: those that start when their predecessors have been stopped
+        self._claims = None if claims is None or claims.holds(cell) else claims  # set if other systems share the keys
+        self._next: dict[str, Cell] = {}  # by name: actors that start once the previous actor of their key has stopped
 
     def create(self, name: str) -> Cell | None:
         """Create the actor called ``name``, which accepts messages from now on. None if this actor does not run."""
@@ -52,7 +52,7 @@ class Keyring(Keeper):
         return msgspec.structs.replace(template, args=(key_of_name(name), *template.args), name=name)
 
     def remove(self, cell: Cell) -> None:
-        """Forget a dead child. Messages that came while it was being stopped are for the next one."""
+        """Forget a dead child. Messages that came while it was being stopped go to the next actor of its key."""
         super().remove(cell)
         if self._claims is not None:
             self._claims.release(cell)
@@ -69,7 +69,7 @@ class Keyring(Keeper):
         self._recovery(cell).task = self._begin(self._start_first(cell), cell.path)
 
     async def _start_first(self, cell: Cell) -> None:
-        """Start an instance because there are messages, which is no restart."""
+        """Start an instance for the queued messages. This does not count as a restart."""
         if self._claims is not None and not await self._find_host(cell):
             self._recovery(cell).task = None
             lifecycle.finish(cell, Exit(SHUTDOWN))
@@ -125,7 +125,10 @@ class Keyring(Keeper):
             lifecycle.finish(cell, Exit(SHUTDOWN) if cell.stop_ordered else exit_)
 
     def _end_when_idle(self, cell: Cell) -> None:
-        """Set the timeout, unless ``start`` has set one, or the actor runs on another node, with which it ends."""
+        """Set the idle timeout, unless ``start`` has set one.
+
+        The proxy of an actor on another node gets no timeout: it ends when that actor ends.
+        """
         if self._claims is not None and not self._claims.holds(cell):
             return
         if self._idle_seconds is not None and cell.silence is None and cell.state is State.RUNNING:

@@ -8,7 +8,7 @@ from actors.exit import LINKED, Exit
 
 
 class Linked(Protocol):
-    """The cell of an actor."""
+    """The part of an actor's ``Cell`` that links use."""
 
     path: str
     links: dict[Linked, None] | None

@@ -65,7 +65,7 @@ class StateMachine(Actor):
                 raise TypeError(f"expected an async method {state!r} of {cls.__qualname__} for its state, found none")
 
     async def start(self) -> None:
-        self.state = self.state or self.initial  # The stored one if the class declares ``state: Durable[str]``.
+        self.state = self.state or self.initial  # Keeps the stored state if the class has ``state: Durable[str]``.
         await self.enter("", self.state)
         await self._settle()
 

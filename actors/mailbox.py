@@ -76,7 +76,7 @@ class Box:
         self.limit = 0  # below this length normal messages are simply appended; 0: all go through ``offer``
         self.urgent: deque[Frame] | None = None
         self.waiting: tuple[deque[Waiting], deque[Waiting]] | None = None  # senders of normal and of urgent messages
-        self.check: Callable[[Frame], object] | None = None  # raises an error in the sender of an unfit frame
+        self.check: Callable[[Frame], object] | None = None  # validates each frame; its error reaches the sender
         self.dropped = 0
 
     def __len__(self) -> int:
@@ -113,7 +113,7 @@ class Box:
         return full and self.overflow.policy in (Policy.WAIT, Policy.FAIL)
 
     def close(self) -> None:
-        """Send every message through ``offer``'s callers, which find out that the actor accepts no more."""
+        """Disable the fast path for senders. The slow path finds out that the actor accepts no more messages."""
         self.limit = self.open_limit = 0
 
     def check_all(self, check: Callable[[Frame], object]) -> None:

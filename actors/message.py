@@ -73,11 +73,11 @@ class Ask(Message, Generic[R]):
 
 
 class Turn(Ask[None]):
-    """Answered by the library when its turn in the mailbox comes. The actor does not see it."""
+    """An ask that the library answers when it reaches the front of the mailbox. The actor does not see it."""
 
 
 class Progress(Tell):
-    """To the parent of a worker: how far it is with its job. Only ``Jobs`` keeps it."""
+    """Reports the progress of a worker's job to the worker's parent. Only ``Jobs`` records it."""
 
     worker: str
     value: Any

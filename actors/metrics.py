@@ -22,7 +22,7 @@ GAUGES = (
     ("mailbox_messages", "Messages that wait."),
     ("tasks", "Owned tasks that run."),
 )
-"""Name and help of the gauges by kind, as in ``_of_kinds``."""
+"""Name and help text of the gauges for each actor class, in the order in which ``_of_kinds`` computes them."""
 COUNTERS = (
     ("handled_messages", "Messages handled."),
     ("dropped_messages", "Messages that an overflow policy dropped."),
@@ -30,7 +30,7 @@ COUNTERS = (
     ("crashes", "Crashes of instances and owned tasks."),
     ("busy_seconds", "Time in handlers, waiting inside them included."),
 )
-"""Name and help of the counters by kind, in the order of ``Totals``. They include actors that have ended."""
+"""Name and help text of the counters for each actor class, in the order of ``Totals``. They include ended actors."""
 SCRAPE_SECONDS = 10.0
 """How long a scrape in another thread waits for the system's event loop: Prometheus' default timeout."""
 
@@ -51,7 +51,7 @@ class Metrics(Collector):
         return asyncio.run_coroutine_threadsafe(self._read_in_loop(), system.loop).result(SCRAPE_SECONDS)
 
     async def _read_in_loop(self) -> list[Metric]:
-        """The tree has no lock."""
+        """Read the metrics in the system's event loop, because the supervision tree is not thread-safe."""
         return self._read()
 
     def _read(self) -> list[Metric]:

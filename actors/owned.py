@@ -29,7 +29,7 @@ class Later:
     """Returned by a handler whose reply comes later, from an owned task or from a future that other code completes.
 
     With ``to`` the message was forwarded there, and ``reply`` is done when that actor has room for it. With
-    ``while_asked`` it is cancelled when the asker leaves.
+    ``while_asked``, ``reply`` is cancelled when the asker stops waiting.
     """
 
     __slots__ = ("name", "reply", "to", "while_asked")
@@ -67,7 +67,7 @@ def _own(cell: Cell, work: asyncio.Future[Any], sends: bool = False) -> None:
 def start_background(
     cell: Cell, coroutine: Coroutine[Any, Any, Any], name: str, *, sends: bool = False
 ) -> asyncio.Task[Any]:
-    """Start an owned task whose crash is the actor's crash. A drain waits for one that ``sends`` messages and ends."""
+    """Start an owned task whose crash is the actor's crash. With ``sends``, a drain waits for the task to end."""
     task = start_task(cell, coroutine, name, current.current_cause())
     if sends:
         _own(cell, task, sends)
@@ -99,7 +99,7 @@ async def wait_for_room(cell: Cell, forwarded: Later, frame: Frame) -> None:
 def when_asker_left(cell: Cell, function: Callable[[], object]) -> Callable[[], bool]:
     """Call ``function`` when nobody waits for the reply to the current message any more, for whatever reason.
 
-    Returns a function that tells whether that is so. The asker of a tell never leaves.
+    Returns a function that tells whether the asker has stopped waiting. For a tell, ``function`` is never called.
     """
     correlation = read_call(cell.frame[1])[0] if cell.frame is not None else 0
     slot = cell.system.asks.waiting.get(correlation)

@@ -1,4 +1,4 @@
-"""The wait of an idle worker task, which another task can end at once instead of in the next turn of the event loop."""
+"""An awaitable for idle worker tasks. Another task can resume the worker at once, without a turn of the event loop."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class Parked:
         _leave_task(loop, current)
         try:
             self._context.run(self._wake_up, self)
-        except (KeyboardInterrupt, SystemExit) as error:  # for the event loop, and not for the caller
+        except (KeyboardInterrupt, SystemExit) as error:  # Raise these in the event loop, not in the caller.
             loop.call_soon(_raise, error)
         finally:
             _enter_task(loop, current)

@@ -34,7 +34,7 @@ class PoolSize(msgspec.Struct, frozen=True):
     job_seconds: float = 60.0
     """A worker that takes longer for a job is killed."""
     intensity: Intensity = Intensity()
-    """If more workers than this end without a job, the pool crashes."""
+    """The pool crashes if idle workers end more often than this limit allows."""
 
     def __post_init__(self) -> None:
         if not 0 <= self.minimum <= self.maximum or self.maximum < 1:
@@ -71,10 +71,10 @@ class Pool(Actor):
 
     def __init__(self, worker: Callable[..., Any] | ChildSpec, size: PoolSize | None = None) -> None:
         spec = worker if isinstance(worker, ChildSpec) else child(worker)
-        spec.check_arguments()  # now, and not when the first worker is needed
+        spec.check_arguments()  # Fails now instead of when the first worker starts.
         self._spec = msgspec.structs.replace(spec, restart=temporary, name=None)
         self._size = size or PoolSize()
-        self._idle: list[tuple[Ref[Any], float]] = []  # with the time since when; the last worker is taken first
+        self._idle: list[tuple[Ref[Any], float]] = []  # each with the time it became idle; the last is taken first
         self._queue: deque[asyncio.Future[Ref[Any]]] = deque()
         self._deaths: deque[float] = deque()
         self._workers = self._done = 0
@@ -147,7 +147,7 @@ class Pool(Actor):
     async def _run(self, worker: Ref[Any], message: Message, waiting: Abandonable) -> Any:
         """Let a reserved worker do a job. Kills it if it takes too long.
 
-        When ``waiting`` is abandoned, so is the ask of the worker, which stays reserved until it has ended the job.
+        Abandoning ``waiting`` cancels the ask to the worker. The worker stays reserved until it has ended the job.
         """
         system = self.context.system
         deadline = system.clock.monotonic() + self._size.job_seconds
@@ -199,6 +199,6 @@ class Pool(Actor):
 
 
 def _give_up(claim: asyncio.Future[Ref[Any]], waiting: Abandonable) -> None:
-    """The asker of a job has left, before or after a worker was found."""
+    """Cancel a job whose asker has stopped waiting, whether or not the job has a worker yet."""
     claim.cancel()
     waiting.abandon()

@@ -59,7 +59,7 @@ class Ref(Address, Generic[P]):
 
     __slots__ = ("_cell", "_system", "path")
     asking: Any = None
-    """Ends a chain of waiting actors: what an actor on another node waits for is not known here."""
+    """Always None, so that deadlock detection stops at a ref: this node does not know what a remote actor waits for."""
 
     def __init__(self, system: Runtime, path: str, cell: Cell | None = None) -> None:
         self._system = system
@@ -72,7 +72,7 @@ class Ref(Address, Generic[P]):
         Raises ``Unpackable``, ``MailboxFull`` (policy ``fail``), and ``AskCycle`` if waiting would deadlock.
         """
         cell = self._cell
-        if cell is not None and not urgent and _cause() is None:  # the usual part of ``_post``, which saves a call
+        if cell is not None and not urgent and _cause() is None:  # the fast path of ``_post``, inlined for speed
             box = cell.box
             normal = box.normal
             if len(normal) < box.limit:
@@ -189,7 +189,7 @@ class Ref(Address, Generic[P]):
                 raise self._misfit(cls, body, error) from None
             return reply
         if idle:
-            await asyncio.sleep(0)  # Supervisors react before a caller that may ask again at once.
+            await asyncio.sleep(0)  # Let supervisors react first, because the caller may ask again at once.
         raise self._error(status, body, type(message).__qualname__, timeout)
 
     def _post(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:
@@ -234,7 +234,8 @@ class Ref(Address, Generic[P]):
     def _post_from_thread(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:
         """``_post`` in another thread than the system's: hand the message to the system's event loop.
 
-        A message that a full mailbox can only refuse now is not sent. One that fills up meanwhile waits for room.
+        If the mailbox is full and would refuse the message, the message becomes a dead letter. If the mailbox fills up
+        only after this check, the message waits for room.
         """
         system = self._system
         if may_wait:
@@ -269,7 +270,7 @@ class Ref(Address, Generic[P]):
             return cell.put(frame, None, urgent, True, None)
         except MailboxFull:
             self._system.dead_letters.publish(self.path, frame, "full")
-        except FrameTooLarge as error:  # for the node of a placed actor
+        except FrameTooLarge as error:  # The actor runs on another node, and the connection limits frames.
             self._system.too_large(self.path, frame, error.size, error.limit)
         return False
 
@@ -336,7 +337,7 @@ class Ref(Address, Generic[P]):
         return Down(Ref(self._system, value[0]), *value[1:])
 
     def _misfit(self, cls: type, body: bytes, error: Exception) -> Refused:
-        """The error in place of a reply of another type. A handler without a case for the message returns None."""
+        """The error to raise for a reply of the wrong type. A handler without a case for the message returns None."""
         if body == PLAIN:
             return Refused(UNHANDLED, f"{self.path} gave no answer to {cls.__qualname__}")
         return Refused("undecodable", f"{self.path} answered {cls.__qualname__} with something else: {error}")

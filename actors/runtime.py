@@ -60,7 +60,7 @@ class Runtime(ABC):
     """The part of a ``System`` that the library's other modules use."""
 
     __slots__ = ("__dict__", "__weakref__", "asks", "encode", "envelopes", "spans", "thread")
-    """What each message needs: ``native.c`` reads it without a look-up."""
+    """The attributes needed for every message are slots, so that ``native.c`` reads them without a dict lookup."""
     workers: Scheduler
 
     def __init__(self, name: str, seed: int | None, tap: Tap | None) -> None:
@@ -71,7 +71,7 @@ class Runtime(ABC):
         self.journal: Journal | None = None
         self.claims: Claims | None = None
         self.state_keys: dict[str, str] = {}
-        """The keys of the stored states of actors that stand for those of another node, by path."""
+        """For each actor that another node has spawned here, by path: the key of its state in the store."""
         self.cells: dict[str, Cell] = {}
         self.envelopes: dict[type[Message], bytes] = {}
         self.spawned = self.restarts = self.crashes = 0
@@ -112,13 +112,13 @@ class Runtime(ABC):
 
     @abstractmethod
     def create(self, path: str) -> Cell | None:
-        """Create the actor of a key for its first message; None if ``path`` is not that of one."""
+        """Create the actor of a key for its first message; None if ``path`` is not below a ``Keyed``."""
 
     @abstractmethod
     async def host(self, cell: Cell, spec: ChildSpec) -> ChildSpec:
-        """In a shared store, claim the key of ``cell``. Returns ``spec``, or that of a stand-in if another node has it.
+        """In a shared store, claim the key of ``cell``. Returns ``spec``, or a proxy's spec if another node has it.
 
-        Raises ``ActorError`` if that is not known, or if the other node cannot be reached.
+        Raises ``ActorError`` if the holder of the key cannot be determined, or if the other node cannot be reached.
         """
 
     @abstractmethod
@@ -204,7 +204,7 @@ class Runtime(ABC):
         self.dead_letters.publish(path, frame, "too large")
 
     def undecodable(self, cell: Cell, frame: Frame, route: Route, error: Exception) -> None:
-        """Handle a frame whose type is unknown here or whose body does not fit its type, and the turn of a ``Turn``."""
+        """Handle a frame whose type is unknown here or whose body does not fit its type, and answer a ``Turn``."""
         correlation, _, _ = read_call(frame[1])
         if isinstance(error, TurnCame):
             self.asks.answer(correlation, OK, PLAIN)

@@ -29,7 +29,7 @@ class Shutdown:
         self._remoting = remoting
         self._seconds = seconds
         self._draining: asyncio.Task[bool] | None = None
-        self._done: asyncio.Future[None] | None = None  # from the beginning of the stop on
+        self._done: asyncio.Future[None] | None = None  # None until the stop begins
         self._signals: Signals | None = None
 
     async def until_signal(self) -> signal.Signals | None:

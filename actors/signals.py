@@ -1,4 +1,4 @@
-"""SIGTERM and SIGINT for a program that consists of a system: the first ends its wait, the second its drain."""
+"""Handles SIGTERM and SIGINT: the first signal ends ``System.until_signal``, the second cuts the drain short."""
 
 from __future__ import annotations
 

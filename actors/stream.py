@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from actors.cell import Cell
 
 CREDIT = 16
-"""Default credit: enough to keep a consumer busy, few enough to lose if it crashes."""
+"""Default credit: enough to keep a consumer busy, but small, so that its crash loses few messages."""
 CAPACITY = 256
 """Default number of messages that wait for credit."""
 HANDLING_SECONDS = 60.0
@@ -187,7 +187,7 @@ class Stream:
         self._outstanding = 0
 
     def _too_large(self, message: Message, error: FrameTooLarge) -> None:
-        """Its push has returned, so there is no sender to raise the error in."""
+        """Drop and report a message that is too large. Its ``push`` has returned, so no caller can get the error."""
         system = self._cell.system
         self._dropped += 1
         frame = (system.codec.envelope(type(message), self._cell.path), PLAIN, system.codec.encode(message))

@@ -13,7 +13,7 @@ import msgspec
 from actors.exit import Exit
 from actors.mailbox import Mailbox
 
-if TYPE_CHECKING:  # With a default, ``ChildSpec`` and ``Keyed`` are complete annotations.
+if TYPE_CHECKING:  # The default lets annotations use ``ChildSpec`` and ``Keyed`` without a type argument.
     import typing_extensions
 
     M = typing_extensions.TypeVar("M", contravariant=True, default=Any)
@@ -125,7 +125,7 @@ class ChildSpec(msgspec.Struct, Generic[M], frozen=True):
             raise TypeError(f"expected the class or factory of an actor, found {self.factory!r}")
         try:
             signature = inspect.signature(self.factory)
-        except ValueError:  # A compiled function may have none.
+        except ValueError:  # A compiled function may have no signature.
             return
         try:
             signature.bind(*leading, *self.args)
@@ -153,7 +153,8 @@ class Keyed(msgspec.Struct, Generic[M], frozen=True):
     """An actor for each key, addressed as ``ref.of(key)``. It is created by its first message.
 
     ``actor`` is its factory or spec; the key, a string, precedes the arguments. After ``idle_seconds`` without messages
-    it is stopped, and the next message creates another. Messages that come while it ends wait for that one.
+    it is stopped, and the next message creates another. Messages that arrive while the actor stops wait for the new
+    actor.
     """
 
     actor: Callable[[str], Takes[M]] | ChildSpec[M]

@@ -186,7 +186,7 @@ class System(Runtime):
         self._running = self.dead_letters.logging = False
 
     async def _open_store(self, store: str | Path | Store | SharedStore) -> None:
-        from actors.durable.journal import Journal  # These need not be imported by programs without a store.
+        from actors.durable.journal import Journal  # Imported late: programs without a store do not need it.
 
         if isinstance(store, str | Path):
             from actors.durable.sqlite import SqliteStore
@@ -208,8 +208,8 @@ class System(Runtime):
     async def listen(self, address: str, security: Security, *, public: str | None = None) -> str:
         """Accept connections from other nodes at ``tcp://host:port`` or ``unix:///path``. Returns the actual address.
 
-        ``public`` is the address by which other nodes of a shared store reach it, if it differs from that, as behind
-        ``0.0.0.0``. Raises ``OSError`` if the address is not available.
+        ``public`` is the address by which other nodes of a shared store reach this node. Pass it if it differs from the
+        listening address, for example with ``0.0.0.0``. Raises ``OSError`` if the address is not available.
         """
         return await self.remoting.listen(address, security, public)
 
@@ -312,7 +312,7 @@ class System(Runtime):
         return cell.ref
 
     def _plain_spec(self, actor: type) -> tuple[ChildSpec, str]:
-        """The spec of a class without options and its kind, cached to save time and memory for many equal actors."""
+        """The default spec and lower-case name of an actor class, cached to save time and memory for many actors."""
         spec = child(actor)
         self._plain[actor] = spec, spec.kind().lower()
         return self._plain[actor]
@@ -407,7 +407,7 @@ class System(Runtime):
         work = partial(_outside, current.current_cause(), function, args)
         return await anyio.to_thread.run_sync(work, limiter=self._threads, abandon_on_cancel=True)
 
-    # For the modules below
+    # The methods that ``Runtime`` declares for lower-level modules
 
     def make(self, cell: Cell) -> Actor:
         return make(cell)
@@ -448,7 +448,7 @@ class System(Runtime):
 
 
 def _outside(trace: Trace | None, function: Callable[..., T], args: tuple[Any, ...]) -> T:
-    """Call ``function`` in a thread, whose code is not that of the actor but belongs to the same ``trace``."""
+    """Call ``function`` in a pool thread, with no current actor but with the caller's ``trace``."""
     current.actor.set(None)
     current.cause.set(trace)
     return function(*args)

@@ -57,7 +57,7 @@ class Silence:
         self._seconds = seconds
         self._signal = signal or _receive_timeout
         self._since = cell.system.clock.monotonic()
-        self._counted = -1  # ``_received`` after the last message that is no activity
+        self._counted = -1  # the value of ``_received`` after the last message with ``activity=False``
         self._handle = _later(cell, seconds, self._fire)
         _own(cell, self)
 
@@ -70,7 +70,7 @@ class Silence:
         self._since = self._cell.system.clock.monotonic()
 
     def overlook(self, send: Callable[[], object]) -> None:
-        """Call ``send``, whose message is no activity, unless it finds the actor busy with other messages."""
+        """Call ``send`` without letting its message reset the idle time, unless the actor is busy with others."""
         cell = self._cell
         if self._received() != self._counted:
             if cell.worker is not None or len(cell.box):
@@ -81,7 +81,7 @@ class Silence:
         self._counted = self._received()
 
     def postpone(self) -> None:
-        """The signal came while messages were queued. If they are no activity, repeat it soon."""
+        """Repeat the timeout signal soon if it found only messages with ``activity=False`` in the mailbox."""
         if self._received() == self._counted:
             self._since = self._cell.system.clock.monotonic() - self._seconds
             self._handle.cancel()
@@ -173,5 +173,5 @@ class Timer:
         receiver = None if self._activity else self._cell.system.cell_of(self._to)
         if receiver is None or not isinstance(receiver.silence, Silence):
             context.run(self._to.tell_nowait, self._message)
-        elif receiver.state is not State.ENDED:  # It would start the actor of a key again.
+        elif receiver.state is not State.ENDED:  # A message would start an ended keyed actor again.
             receiver.silence.overlook(lambda: context.run(self._to.tell_nowait, self._message))

@@ -64,7 +64,10 @@ class Subscriptions(Ask[list[Subscription]]):
 
 
 class Topic(Actor):
-    """Sends every message other than the above to all its subscribers, in the order of publication."""
+    """Sends every message to all its subscribers, in the order of publication.
+
+    The exceptions are ``Subscribe``, ``Unsubscribe`` and ``Subscriptions``, which it handles itself.
+    """
 
     def __init__(self) -> None:
         self._streams: dict[Ref[Any], Stream] = {}

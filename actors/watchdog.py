@@ -28,11 +28,15 @@ if TYPE_CHECKING:
 HOLD_SECONDS = 0.05
 """Longest time for which a callback may hold the loop."""
 BEAT_SECONDS = 0.01
-"""Interval between heartbeats. One is late after the limit less this interval, so that no long hold is missed."""
+"""Interval between heartbeats.
+
+A heartbeat counts as late after the watchdog's limit minus this interval, so that every hold above the limit is
+detected.
+"""
 REPORT_WINDOW_SECONDS = 10.0
-"""Each place in the code is reported once per window; the others are only counted."""
+"""Each place in the code is reported once per window; further holds there are only counted."""
 MAX_PLACES = 256
-"""Remembered places of recent reports."""
+"""How many recently reported code locations are remembered."""
 STACK_LINES = 30
 """Innermost stack frames in a report."""
 

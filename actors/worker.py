@@ -36,13 +36,13 @@ BUDGET = 1024
 TURN_SECONDS = 0.01
 """Time spent on messages before the event loop runs other callbacks. An external request may wait a few such turns."""
 SELDOM_SECONDS = 1.0
-"""An actor that was idle for longer before its last batch releases its empty queue."""
+"""An actor frees its empty queue after a batch if it had been idle for longer than this before the batch."""
 MAX_IDLE_WORKERS = 32
 """Idle worker tasks kept for the next burst."""
 DIRECT_ASKS = 64
 """Asks in one turn of the event loop whose receivers run at once. Later ones suspend their asker."""
 MAX_DEPTH = 8
-"""How many such asks may be nested: each takes some of the thread's stack."""
+"""How many asks whose receivers run at once may be nested: each takes some of the thread's stack."""
 
 
 class Workers:
@@ -60,9 +60,9 @@ class Workers:
         self._stopped = False
         self._repairs = 0
         self._count = 0
-        self._choose: Callable[[int], int] = getattr(system.loop, "choose", int)  # the loop of tests varies the order
+        self._choose: Callable[[int], int] = getattr(system.loop, "choose", int)  # lets the test loop vary the order
         self._direct = 0  # asks that may still run their receivers in this turn of the event loop
-        self._depth = 0  # those that do so now
+        self._depth = 0  # nested asks whose receivers are running now
         self._turn_ends = 0.0
         self._refilling = False  # ``_refill`` is scheduled
         self._asker: asyncio.Task[Any] | None = None  # the first task that asked in this turn
@@ -89,7 +89,7 @@ class Workers:
         task = asyncio.current_task(self._loop) if here and self._direct else None
         if here and not self._depth and task is not self._asker:
             if self._asker is not None:
-                self._direct = 0  # several tasks ask in this turn: together their messages make cheaper batches
+                self._direct = 0  # Several tasks ask in this turn: handling their messages in batches is cheaper.
             self._asker = task
         if here and not self._refilling:
             self._refilling = True
@@ -108,7 +108,7 @@ class Workers:
         return False
 
     def _refill(self) -> None:
-        """A turn of the event loop has passed."""
+        """Reset the limits on asks that run their receivers at once, for a new turn of the event loop."""
         self._refilling = False
         self._asker = None
         self._direct = self._choose(DIRECT_ASKS)
@@ -281,7 +281,7 @@ class Workers:
     async def _handle_call(
         self, cell: Cell, call: bytes, frame: Frame, message: Any, begun: Awaitable[Any] | None = None
     ) -> None:
-        """Handle a message that has a trace or expects a reply, or any whose handler has ``begun``."""
+        """Handle a message that has a trace or expects a reply, or finish a handler that has ``begun``."""
         system = self._system
         correlation, deadline, trace = read_call(call)
         if begun is None:

@@ -1,7 +1,8 @@
 """The client side of the API: typed requests over two transports, shared caches, work queues and leader election.
 
 Controllers, scheduler, kubelet, proxy, DNS, the command line and programs that embed a cluster use it. It imports
-``actors``, ``apimachinery``, the facts of ``api`` and the store's event frames, never the API server or a component.
+``actors``, ``apimachinery``, the static definitions of ``api`` and the store's event frames, never the API server or a
+component.
 
 In reading order:
 

@@ -27,17 +27,17 @@ _OF_METADATA: set[str] = set()
 _OF_SPEC: set[str] = set()
 
 Read = tuple[tuple[int, str, Index], ...]
-"""Index functions that a change makes necessary to call: position, name, function."""
+"""The indexes to recompute after a change, each as position, name and function."""
 
 
 @lru_cache(MAX_SHARED_VALUES)
 def _interned(values: tuple[str, ...]) -> tuple[str, ...]:
-    """One tuple in memory for equal ones: all pods of a node share theirs."""
+    """Interns a tuple of index values, so that, for example, all pods of a node share one."""
     return values
 
 
 def _origin(function: Index) -> str:
-    """The identity of an index function's source: a restarted component passes a new object of the same function."""
+    """The qualified name of an index function. It stays the same when a restarted component passes a new object."""
     return f"{getattr(function, '__module__', '')}.{getattr(function, '__qualname__', repr(function))}"
 
 

@@ -41,7 +41,7 @@ class Client:
         return raised(await self.transport.request(request))
 
     async def batch(self, requests: list[Request]) -> list[Response]:
-        """Send independent writes in order, ``MAX_BATCH_REQUESTS`` a message. Refusals are returned, not raised."""
+        """Send independent writes in order, ``MAX_BATCH_REQUESTS`` per message. Refusals are returned, not raised."""
         if len(requests) <= MAX_BATCH_REQUESTS:
             return await self.transport.batch(requests) if requests else []
         responses: list[Response] = []

@@ -1,7 +1,7 @@
 """Joins the batches that the clients of a process send in one turn of the loop into one message.
 
-A thousand kubelets write a status or two each at the same moment, and a controller's workers a pod each. As one message
-each, the messages would cost more than what is in them.
+A thousand kubelets may each write a status or two at the same moment, and each worker of a controller a pod. If every
+write had its own message, the messages would cost more than the writes.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ class Coalescer:
         self._exchanges: set[asyncio.Task[None]] = set()
 
     def send(self, batch: Batch, timeout_seconds: float) -> asyncio.Future[list[Response]]:
-        """The answers, in order. Fails as an ask of the API server does.
+        """Queue ``batch``. The future gets its responses in order, or the error of the ask to the API server.
 
-        The timeout of the first batch of a message is that of all.
+        All batches of one message use the timeout of the first.
         """
         loop = asyncio.get_running_loop()
         answer: asyncio.Future[list[Response]] = loop.create_future()
@@ -70,7 +70,7 @@ class Coalescer:
 
 
 def _merged(part: list[_Asked]) -> list[Batch]:
-    """The batches of one client that follow each other as one: the server authorizes what they have in common once."""
+    """Merge consecutive batches of the same client, so that the server authorizes what they have in common once."""
     merged: list[Batch] = []
     for batch, _ in part:
         if merged and merged[-1].identity is batch.identity and merged[-1].actor == batch.actor:
@@ -81,7 +81,7 @@ def _merged(part: list[_Asked]) -> list[Batch]:
 
 
 def _parts(waiting: list[_Asked]) -> Iterator[list[_Asked]]:
-    """In order, each with at most ``MAX_BATCH_REQUESTS`` requests."""
+    """Split the waiting batches, in order, into groups of at most ``MAX_BATCH_REQUESTS`` requests."""
     part: list[_Asked] = []
     size = 0
     for asked in waiting:

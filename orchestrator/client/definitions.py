@@ -50,7 +50,7 @@ _decode_status = msgspec.msgpack.Decoder(_Status).decode
 
 
 class Definition(msgspec.Struct, frozen=True):
-    """The facts of one definition. ``accepted`` are the names under which its kinds are served."""
+    """A summary of one CustomResourceDefinition. ``accepted`` are the names under which its kinds are served."""
 
     group: str
     names: Names
@@ -64,7 +64,7 @@ class Definition(msgspec.Struct, frozen=True):
 
     @property
     def kind(self) -> Kind:
-        """The kind in its storage version, or in one that is served if this one is not."""
+        """The kind in its storage version, or in a served version if the storage version is not served."""
         chosen = max(self.versions, key=lambda each: (each.served, each.storage), default=Version())
         names = self.accepted if self.accepted.plural and self.accepted.kind else self.names
         return Kind(self.group, chosen.name, names.plural, names.kind, self.namespaced)
@@ -77,7 +77,7 @@ class Definition(msgspec.Struct, frozen=True):
 
 
 def definition_of(view: View) -> Definition:
-    """The facts of a view, decoded once."""
+    """The summary of the CustomResourceDefinition in ``view``, decoded once for each view."""
     return view.facts(_decoded)
 
 

@@ -23,7 +23,7 @@ LEASE_SECONDS = 15.0
 RENEW_SECONDS = 10.0
 """A holder that could not renew the lease for this long stops leading."""
 RETRY_SECONDS = 2.0
-"""Between attempts to acquire or renew."""
+"""The interval between attempts to acquire or renew the lease."""
 RELEASE_SECONDS = 2.0
 """Time that a stopping leader has to release the lease, so that the next one need not wait for it to expire."""
 

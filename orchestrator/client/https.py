@@ -353,7 +353,7 @@ def tls_of(access: Access) -> ssl.SSLContext | bool:
     if not access.server.startswith("https:"):
         return False
     context = ssl.create_default_context(cadata=access.authority.decode() if access.authority else None)
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 sets it: many clusters' certificates would fail
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13's default rejects many clusters' certificates
     if access.insecure:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE

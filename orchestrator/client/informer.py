@@ -22,7 +22,7 @@ from orchestrator.store.protocol import Changes, Event
 
 RETRY_FLUSH_SECONDS = 0.02
 RETRY_FLUSH_MAX_SECONDS = 1.0
-"""Delay before subscribers whose mailbox was full are notified again; it doubles from the first to the second."""
+"""The delay before subscribers with a full mailbox are notified again doubles from ``RETRY_FLUSH_SECONDS`` to this."""
 
 
 class Flush(Tell):
@@ -62,7 +62,7 @@ class Informer(Reflector):
         return None
 
     async def _ask_progress(self) -> None:
-        """A grant of no credit makes the server send its current revision."""
+        """Request a progress frame with the server's current revision, by granting a credit of 0."""
         if self._watch is not None:
             await self._watch.credit(0)
 

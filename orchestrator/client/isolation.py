@@ -6,7 +6,7 @@ from actors import Ask
 
 
 class Isolate(Ask[None]):
-    """Apply the NetworkPolicies to a pod whose address the API server does not know yet. The reply comes after that."""
+    """Apply the NetworkPolicies to a pod whose address the API server does not know yet. Replies once they apply."""
 
     namespace: str
     name: str

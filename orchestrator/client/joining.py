@@ -1,4 +1,4 @@
-"""What the API server, ``podium token`` and ``podium join`` agree on: a cluster's facts, hash and groups."""
+"""What the API server, ``podium token`` and ``podium join`` agree on: cluster details, CA hash and user groups."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 CLUSTER = "/podium/v1/cluster"
-"""The path of the public document."""
+"""The URL path at which the API server publishes ``Cluster``."""
 JOINING = "system:bootstrappers:podium:nodes"
 """The group of callers with a token for joining."""
 TOKEN = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})")
@@ -25,7 +25,7 @@ NETWORKS = "podium.dev/networks"
 """Annotation of a Node: the address ranges that are reached through its machine, separated by commas."""
 POD_POOL = "10.240.0.0/12"
 POD_PREFIX = 20
-"""Each machine has one network of this size from the range, for its pods."""
+"""The prefix length of the pod network that each machine gets from the pod address range."""
 SERVING = "podium.dev/kubelet-authority"
 """Annotation of a Node on another machine: the authority of the certificate at its kubelet's port, as PEM."""
 
@@ -56,9 +56,9 @@ def hash_of(authority: str) -> str:
 
 
 def note(*, joined: bool, removed: float) -> str:
-    """``joined``, ``removed at 1800000000``, or both for a node that joined again. ``removed`` 0.0: it never was.
+    """A node's entry in ``JOINED``: ``joined``, ``removed at 1800000000``, or both if it joined again.
 
-    A certificate from before the removal gives no rights.
+    ``removed`` is 0.0 if the node was never removed. A certificate from before the removal gives no rights.
     """
     return ", ".join([*(["joined"] if joined else []), *([f"removed at {removed:.0f}"] if removed else [])])
 

@@ -25,12 +25,12 @@ REQUEST_SECONDS = 60.0
 """How long one request may take, as the API server's own default."""
 READS = (Verb.GET, Verb.LIST)
 READ_ATTEMPTS = 3
-"""A read whose server ended before it answered is asked again: its mailbox keeps it until the next instance is up."""
+"""Attempts for a read if the API server ends before it answers. A retry waits in the mailbox for the next instance."""
 UNAVAILABLE = 503
 
 
 class MailboxSubscription:
-    """A watch that the store serves; credit and end go by way of the API server, which knows the store."""
+    """A watch that the store serves. Credit and cancellation are sent to the API server, which forwards them."""
 
     __slots__ = ("_api", "_watch")
 
@@ -53,7 +53,7 @@ class MailboxSubscription:
 
 
 class MailboxTransport:
-    """Asks ``api`` in the name of ``identity``. Its batches go together with those of all who share its coalescer."""
+    """Asks ``api`` in the name of ``identity``. Transports that share a coalescer send their batches together."""
 
     __slots__ = ("_coalescer", "_identity", "_timeout", "api")
 

@@ -25,7 +25,7 @@ STDIN = 0
 
 
 class Begin(msgspec.Struct, frozen=True, tag=True):
-    """``message`` names one of ``OPENINGS``, ``fields`` has all of its fields but the subscriber."""
+    """Opens a session. ``message`` names a type in ``OPENINGS``; ``fields`` has its fields except the subscriber."""
 
     message: str
     fields: dict[str, Any]
@@ -36,7 +36,7 @@ class Begun(msgspec.Struct, frozen=True, tag=True):
 
 
 class Declined(msgspec.Struct, frozen=True, tag=True):
-    """It cannot be opened. ``code`` is that of ``Refused``."""
+    """The session cannot be opened. ``code`` is the code of the kubelet's ``Refused`` error."""
 
     code: str
     text: str

@@ -19,7 +19,10 @@ class Image(msgspec.Struct, frozen=True):
 
 
 class Images(msgspec.Struct, frozen=True):
-    """Nodes with the same ``store`` share their images. "": the node stores none, and ``note`` says what it does."""
+    """The images of a node. Nodes with the same ``store`` share their images.
+
+    If ``store`` is empty, the node stores no images, and ``note`` explains how its runtime treats them.
+    """
 
     images: list[Image] = []
     store: str = ""
@@ -33,7 +36,7 @@ class ListImages(Ask[Images]):
 
 
 class LoadImages(Ask[Opened]):
-    """Store the images of an archive, which arrives as ``Input``. The output are their names as JSON.
+    """Store the images of an archive, which arrives as ``Input``. The session outputs their names as JSON.
 
     Archives of ``docker save`` are understood everywhere.
     """

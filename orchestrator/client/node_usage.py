@@ -60,7 +60,7 @@ class VolumeUsage(msgspec.Struct, frozen=True):
 
 
 class MachineUsage(msgspec.Struct, frozen=True):
-    """The size and the usage of a whole machine, whoever causes it."""
+    """The capacity and the usage of a whole machine, including processes outside of pods."""
 
     cpu_nanoseconds: int
     memory_bytes: int
@@ -126,7 +126,7 @@ class NodeStats(Ask[NodeUsage]):
     """Read the usage of the node's pods and their sum."""
 
     machine: bool = False
-    """Whether to read that of the machine too."""
+    """Whether to read the usage of the whole machine too."""
     traffic: bool = False
     """Whether to read the counters of the pods' networks too."""
     volumes: bool = False

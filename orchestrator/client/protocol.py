@@ -17,7 +17,7 @@ from actors import Ask, Ref
 from orchestrator.apimachinery.encoded import Encoded
 
 MAX_BATCH_REQUESTS = 512
-"""Requests in one ``BatchRequest``; a caller with more cuts them."""
+"""The maximum number of requests in one ``BatchRequest``. A caller with more must split them."""
 
 
 class Verb(StrEnum):
@@ -59,7 +59,7 @@ class Target(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Options(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
-    """The query parameters of the Kubernetes API that apply to the verb; empty is absent."""
+    """The query parameters of the Kubernetes API that apply to the verb; an empty value means not set."""
 
     label_selector: str = ""
     field_selector: str = ""
@@ -81,11 +81,11 @@ class Options(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     at: int = 0
     """Read from the recorded history at this revision. Not a parameter of the Kubernetes API."""
     unless: tuple[int, int] | None = None
-    """A list leaves out its items if this is still its ``Response.stamp``. Not a parameter of the Kubernetes API."""
+    """The response to a list omits the items if its ``stamp`` equals this. Not a parameter of the Kubernetes API."""
 
 
 class Identity(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """Who asks. In the daemon's process the composition root hands it out with the ref of the API server."""
+    """The caller of a request. Components in the daemon's process get theirs from the composition root."""
 
     user: str
     groups: tuple[str, ...] = ()
@@ -94,7 +94,7 @@ class Identity(msgspec.Struct, frozen=True, array_like=True, gc=False):
     remote: bool = False
     """Whether the caller connects over HTTPS. Components in the cluster's own processes are trusted further."""
     since: float = 0.0
-    """For a node with a certificate: from when it is valid (Unix seconds)."""
+    """For a node with a certificate: the start of the certificate's validity (Unix seconds)."""
 
 
 class Cause(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -114,9 +114,9 @@ class Request(msgspec.Struct, frozen=True, array_like=True, gc=False):
     options: Options = Options()
     want: Want = Want.OBJECT
     problems: tuple[str, ...] = ()
-    """Strict errors that only the body's text shows (duplicate fields), found where it was parsed."""
+    """Errors for strict field validation that only the parser of the body's text can find (duplicate fields)."""
     cause: Cause | None = None
-    """Where the writes of one batch have causes of their own; without it the trace of the frame counts."""
+    """The cause of this write, if the writes of a batch have different causes. If None, the message's trace is used."""
     order: tuple[str, ...] = ()
     """Only with ``problems``: the possible strict errors in the order of the text (``api.jsontext.order``)."""
 
@@ -134,14 +134,14 @@ class Response(msgspec.Struct, frozen=True, array_like=True, gc=False):
     continue_token: str = ""
     remaining: int | None = None
     body: bytes = b""
-    """MessagePack of whatever is no stored object: a ``Status``, a Scale, a review, a TokenRequest."""
+    """MessagePack of a response that is not a stored object: a ``Status``, a Scale, a review, a TokenRequest."""
     watch: int = 0
     """The id of a granted watch (``Changes.watch``)."""
     warnings: tuple[str, ...] = ()
     flow: tuple[str, str] | None = None
     """For a request over HTTPS: the uids of its FlowSchema and its PriorityLevelConfiguration."""
     stamp: tuple[int, int] | None = None
-    """For a whole list of the present: a value that changes whenever its items do."""
+    """For a complete list at the current revision: a value that changes whenever its items do."""
 
 
 class Origin(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -152,7 +152,7 @@ class Origin(msgspec.Struct, frozen=True, array_like=True, gc=False):
     addresses: tuple[str, ...] = ()
     agent: str = ""
     impersonator: Identity | None = None
-    """Who authenticated, where the request is made in the name of somebody else."""
+    """The authenticated user, if the request impersonates another user."""
     received: float = 0.0
 
 

@@ -4,7 +4,7 @@ A watch that ends or falls silent is opened again at the last revision seen, so 
 objects are listed again only when the server no longer has the changes since that revision. Attempts back off.
 
 A subclass says which objects it follows (``_query``) and what it does with a list (``_replace``) and with changes
-(``_apply``). This is a base class because an object of its own would cost memory in each of thousands of kubelets.
+(``_apply``). This is a base class because a separate helper object would cost memory in each of thousands of kubelets.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ from orchestrator.client.transport import Subscription
 from orchestrator.store.protocol import Changes, Event, Refusal, WatchEnded
 
 CREDIT_FRAMES = 16
-"""Frames handled before the server is granted as many again; it may send 64 in advance."""
+"""After handling this many frames, the reflector grants the server as much credit. The initial credit is 64 frames."""
 BACKOFF_FIRST_SECONDS = 0.05
 BACKOFF_MAX_SECONDS = 30.0
-"""Between attempts to list or watch. Half of each delay is random so that clients do not retry in step."""
+"""The longest delay between list or watch attempts. Half of each delay is random, to spread the clients' retries."""
 SILENCE_SECONDS = 90.0
 """A watch without a frame for this long is opened again; the server sends progress every 30 s."""
 SILENCE_SLACK_SECONDS = 0.1
@@ -66,7 +66,7 @@ class Reflector(Actor):
         self._listed = False
         self._revision = 0
         self._frames = 0
-        """Handled since the last grant of credit."""
+        """The number of frames handled since the last grant of credit."""
         self._heard = 0.0
         """When the last frame was handled (monotonic)."""
 

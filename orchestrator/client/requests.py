@@ -34,19 +34,19 @@ def create(
 
 
 def create_sub(kind: Kind, name: str, namespace: str, subresource: str, body: Object) -> Request:
-    """A subresource that is posted to: ``binding``, ``eviction``, ``token``."""
+    """POST to a subresource: ``binding``, ``eviction``, ``token``."""
     return Request(Verb.CREATE, kind.target(namespace, name, subresource), encode_part(body))
 
 
 def update(kind: Kind, obj: Object, *, subresource: str = "", want: Want = Want.OBJECT) -> Request:
-    """Replace the object; ``metadata.resourceVersion``, if it stands there, must hold."""
+    """Replace the object; if ``metadata.resourceVersion`` is set, it must be the current one."""
     meta = obj.get("metadata", {})
     target = kind.target(meta.get("namespace", ""), meta.get("name", ""), subresource)
     return Request(Verb.UPDATE, target, encode_part(obj), None, _DEFAULTS, want)
 
 
 def update_status(kind: Kind, view: View, status: Object, *, want: Want = Want.REVISION) -> Request:
-    """Replace the status of what ``view`` shows, at its revision; the other parts go out as the bytes they are."""
+    """Replace the status of the object, if it is still at the revision of ``view``. Other parts are not re-encoded."""
     encoded = view.encoded
     body = whole(encoded.rest, with_revision(encoded.metadata, encoded.revision), encode_part(status))
     return Request(Verb.UPDATE, kind.target(view.namespace, view.name, "status"), body, None, _DEFAULTS, want)
@@ -86,7 +86,7 @@ def delete(
     propagation: str = "",
     want: Want = Want.REVISION,
 ) -> Request:
-    """Delete one; ``uid`` and ``revision`` are preconditions when given."""
+    """Delete one object; ``uid`` and ``revision`` are preconditions when given."""
     options = Options(
         grace_period_seconds=grace_seconds,
         propagation_policy=propagation,
@@ -108,7 +108,7 @@ def delete_collection(kind: Kind, namespace: str = "", options: Options = _DEFAU
 def watch(
     kind: Kind, namespace: str = "", *, revision: int = 0, labels: str = "", fields: str = "", progress: bool = True
 ) -> Request:
-    """Changes after ``revision`` (0: from now on); with ``progress`` the revision moves on when nothing happens."""
+    """Watch the changes after ``revision`` (0: from now on). With ``progress`` an idle watch reports the revision."""
     options = Options(
         label_selector=labels,
         field_selector=fields,

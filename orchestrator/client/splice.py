@@ -1,4 +1,4 @@
-"""Bytes of a MessagePack map put together from maps that are encoded already, without decoding them."""
+"""Builds MessagePack maps from already encoded maps, without decoding them."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def map_header(size: int) -> bytes:
 
 
 def extend(part: bytes, *entries: bytes) -> bytes:
-    """The map ``part`` with the already encoded key and value of each further entry."""
+    """Append ``entries``, each an encoded key followed by its encoded value, to the encoded map ``part``."""
     size, start = map_size(part)
     return b"".join((map_header(size + len(entries)), part[start:], *entries))
 
@@ -44,7 +44,7 @@ def whole(rest: bytes, metadata: bytes, status: bytes = b"") -> bytes:
 
 
 def with_revision(metadata: bytes, revision: int) -> bytes:
-    """Encoded metadata with ``resourceVersion`` added: the update holds only at this revision."""
+    """Encoded metadata with ``resourceVersion`` added: the update succeeds only at this revision."""
     return extend(metadata, _RESOURCE_VERSION + _encode(str(revision))) if revision else metadata
 
 

@@ -22,7 +22,7 @@ def no_keys(old: View | None, new: View | None) -> Iterable[str]:
 
 
 class KeysUnless:
-    """``keys`` for a subscriber that ignores all changes while ``idle()``, which is called once per frame."""
+    """Wraps ``keys`` so that all changes are ignored while ``idle()`` is true. ``idle`` is called once per frame."""
 
     __slots__ = ("idle", "keys")
 
@@ -35,13 +35,14 @@ class KeysUnless:
 
 
 class OwnerKeys:
-    """Keys for the controller of the owners of ``kind``: ``key`` names the owner of an object.
+    """A ``Keys`` function for the controller of ``kind``: ``key`` maps an owned object to the key of its owner.
 
     While an object keeps one owner, only the controller of that owner's kind is called, so a pod of a ReplicaSet costs
-    the controllers of other workloads nothing. For an orphan or a change of owner every controller gets ``others``.
+    the controllers of other workloads nothing. For an orphan or a change of owner the ``others`` function of every
+    controller is called.
 
     ``reads`` returns what the controller reads of an object, as for ``View.facts``: a change of anything else needs no
-    work. None: every change does.
+    work. If ``reads`` is None, every change needs work.
     """
 
     __slots__ = ("key", "kind", "others", "reads")
@@ -75,7 +76,10 @@ def owner_of(old: View | None, new: View | None) -> Owner | None:
 
 
 class Subscriber:
-    """A ref with its function. Keys stay pending until the mailbox accepts them; their number bounds the memory."""
+    """An actor and its ``Keys`` function.
+
+    Keys stay pending until its mailbox accepts them. The memory is bounded by the number of distinct keys.
+    """
 
     __slots__ = ("_idle", "_keys", "_notified", "_pending", "keys", "ref")
 

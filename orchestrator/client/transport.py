@@ -28,7 +28,7 @@ class Transport(Protocol):
 
     @property
     def server(self) -> Ref[Any] | None:
-        """The API server's actor, which subscribers monitor because its end ends their watches; None: not an actor."""
+        """The API server's actor, or None if it is not an actor. Subscribers monitor it: their watches end with it."""
         ...
 
     @property

@@ -211,7 +211,7 @@ class View:
         return self.encoded.decode()
 
     def facts(self, derive: Callable[[View], T]) -> T:
-        """The result of ``derive`` for this view, computed once. ``derive`` must be pure and a function of a module."""
+        """The result of ``derive`` for this view, computed once. ``derive`` must be a pure, module-level function."""
         held = self._facts
         while held is not None:
             if held[0] is derive:

@@ -17,7 +17,7 @@ MAX_CAUSES = 8
 """Causes kept per key. The first is recorded as the cause of the writes that the work makes."""
 BACKOFF_FIRST_SECONDS = 0.005
 BACKOFF_MAX_SECONDS = 1000.0
-"""The delay doubles from the first to the largest, as in client-go's ItemExponentialFailureRateLimiter."""
+"""The delay doubles from ``BACKOFF_FIRST_SECONDS`` to this, as in client-go's ItemExponentialFailureRateLimiter."""
 
 
 class Timed(Protocol):
@@ -31,7 +31,7 @@ class Timed(Protocol):
 class Item(msgspec.Struct, frozen=True):
     key: str
     causes: tuple[int, ...]
-    """Revisions of the changes that led to the work, oldest first; empty if a timer did."""
+    """Revisions of the changes that led to the work, oldest first; empty if a timer caused it."""
 
 
 class QueueStatistics(msgspec.Struct, frozen=True):

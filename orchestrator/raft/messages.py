@@ -1,7 +1,7 @@
 """The messages between the members of a group. ``sender`` and ``to`` are member numbers, ``term`` is the sender's.
 
-A message changes only by new fields at its end. Their defaults state what an older member means that does not send
-them. Older members ignore fields that they do not know.
+A message changes only by new fields at its end. The default of a new field must be correct for an older member, which
+does not send the field. Older members ignore fields that they do not know.
 """
 
 from __future__ import annotations
@@ -103,7 +103,7 @@ class TimeoutNow(msgspec.Struct, frozen=True, array_like=True, tag=8):
 
 
 class Chunk(msgspec.Struct, frozen=True, array_like=True, tag=9):
-    """Piece ``number`` (from 0) of the snapshot that ``install`` describes. The core sees none: only its owners do."""
+    """Piece ``number`` (from 0) of the snapshot that ``install`` describes. The store handles it, not the core."""
 
     sender: int
     to: int

@@ -76,7 +76,7 @@ class Progress:
             self.asked = True
 
     def agreed(self, index: int) -> bool:
-        """The member has every entry up to ``index``. Returns whether this is news."""
+        """The member has every entry up to ``index``. Returns whether ``match`` advanced."""
         news = index > self.match
         if news and self._window < MAX_IN_FLIGHT:
             self._window += 1

@@ -14,6 +14,6 @@ It owns the keys, their revisions and the watches, and knows no Kubernetes kinds
 - ``log``, ``sqlite_log``, ``memory_log``, ``sealing``: the interface of the log, its two forms, and encryption
 - ``batch``, ``connection``, ``schema``, ``upgrade``, ``wal``, ``watermark``, ``file_lock``, ``errors``: the log's file
 - ``snapshot``, ``snapshot_file``, ``backup``, ``repair``: snapshots, and work on a stopped store
-- ``archive``: the history of a day, recorded beside the store
+- ``archive``: the long-term history of changes, recorded in separate files
 - ``gateway``, ``etcd``: etcd's JSON API in front of the store, and the same actor protocol over an etcd
 """

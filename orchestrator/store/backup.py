@@ -47,7 +47,7 @@ def describe(source: Path) -> State:
 
 
 def contents(source: Path) -> tuple[list[Value], float]:
-    """The values in a snapshot, and the Unix time of the last change; 0: unknown. Raises as ``describe``."""
+    """The values in a snapshot, and the Unix time of the last change; 0: unknown. Errors as in ``describe``."""
     machine = _load(source)
     last = machine.history.record(machine.revision)
     return list(machine.live.values()), last.at / 1000 if last is not None else 0.0

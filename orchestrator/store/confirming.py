@@ -1,8 +1,8 @@
 """Reads and lease renewals of one member that wait for the leader's confirmation.
 
-A member asks the leader, or its own core if it leads, up to which index a read must see. Reads that arrive in the same
-turn of the event loop share one request. A read is served here once that index is applied here. For another member's
-read, only the index is returned.
+A member asks the leader, or its own Raft core if it leads, for the read index: the log index that a read must reflect.
+Reads that arrive in the same turn of the event loop share one request. A read is served here once that index is applied
+here. For another member's read, only the index is returned.
 """
 
 from __future__ import annotations
@@ -99,7 +99,7 @@ class Reads:
                 self._confirm(token, read)
 
     def confirmed(self, reads: list[ReadIndex], lost: list[int]) -> None:
-        """Takes the answers of the core, and serves the reads whose index is applied by now."""
+        """Takes the read indices from the Raft core, and serves the reads whose index is applied by now."""
         for confirmed in reads:
             if confirmed.token in self._reads:
                 self._reads[confirmed.token].index = confirmed.index

@@ -1,7 +1,8 @@
 """The only connection to an SQLite file. It has its own thread, but may make small writes on the caller's thread.
 
-Switching to a thread and back takes as long as the fsync of a fast disk. A process that only answers one client at a
-time does better to wait for the disk itself (``Prompt``). A process with other work on its event loop does not.
+Switching to a thread and back takes as long as the fsync of a fast disk. A process that answers one client at a time is
+therefore faster if it blocks on the disk itself (``Prompt``). A process with other work on its event loop should use
+the thread.
 """
 
 from __future__ import annotations
@@ -13,13 +14,13 @@ from typing import Any, Protocol
 import aiosqlite
 
 PROMPT_BYTES = 16 << 10
-"""The largest write on the caller's thread. During a larger one, other clients have requests to be read."""
+"""The largest write on the caller's thread. A larger one would keep the loop from reading other requests."""
 SLOW_SECONDS = 0.01
 """A write that takes longer blocks the event loop for too long: the disk is slow at the moment."""
 REST_WRITES = 64
-"""Writes that go to the thread after a slow one. Another slow one doubles the number, and so on."""
+"""After a slow write, this many writes use the connection's thread. Each further slow write doubles the number."""
 MAX_REST_WRITES = 65_536
-"""The maximum of that number: on a slow disk, one write in so many blocks the event loop."""
+"""The limit for doubling ``REST_WRITES``: on a slow disk, one write in this many blocks the event loop."""
 
 
 class Connection(Protocol):
@@ -43,7 +44,7 @@ async def connect_prompt(path: str) -> Connection:
 
 
 def _unopened(path: str, **options: Any) -> aiosqlite.Connection:
-    """Its thread does not keep the process alive when nobody has closed the log, as after a stop that took too long."""
+    """A connection with a daemon thread, so that the process can exit with the log open, as after a stop timed out."""
     connection = aiosqlite.connect(path, isolation_level=None, **options)
     thread: Any = getattr(connection, "_thread", connection)  # before aiosqlite 0.22 the connection is the thread
     thread.daemon = True

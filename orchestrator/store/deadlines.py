@@ -6,7 +6,7 @@ from heapq import heappop, heappush
 
 
 class Deadlines:
-    """A heap of deadlines. An extended one keeps its old place until that time, and is then inserted again."""
+    """A heap of deadlines. A renewed lease keeps its old entry until that is due, and is then inserted again."""
 
     def __init__(self) -> None:
         self._heap: list[tuple[float, int]] = []

@@ -14,7 +14,7 @@ from itertools import islice, pairwise
 from typing import NamedTuple
 
 SETTLE_ONE_BY_ONE = 128
-"""Up to this many pending changes are inserted into the sorted list one by one. More are sorted in together."""
+"""Up to this many pending changes are inserted into the sorted list one by one. More are merged by one sort."""
 SLICE_KEYS = 1_024
 """Keys copied from a directory at a time, so that reading one page does not copy all of it."""
 

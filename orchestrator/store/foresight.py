@@ -1,7 +1,7 @@
 """Replaces ``AFTER`` in proposed changes by the revisions that the changes before them will have. Pure.
 
-The revisions are foreseen as if all pending changes succeed. If one does not, or the leader changes, the foreseen
-revision is not that of the key, and the change is refused like any other with an outdated revision.
+The prediction assumes that all pending changes succeed. If one fails, or the leader changes, the predicted revision
+differs from the key's, and the change is refused like any other with an outdated revision.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ def depends(command: Command) -> bool:
 
 
 def foreseen(commands: Sequence[Command], revision: int, pending: Sequence[Command]) -> list[Command]:
-    """The commands with numbers in place of ``AFTER``. ``revision`` is the store's before the ``pending`` commands."""
+    """The commands with numbers in place of ``AFTER``. ``revision``: the store's revision before ``pending``."""
     revision += sum(map(_revisions, pending))
     found: list[Command] = []
     for command in commands:

@@ -81,7 +81,7 @@ class History:
             self._pack()
 
     def count(self, value: Value) -> None:
-        """Counts a value whose record is not kept towards the size quota."""
+        """Adds the size of a value to the quota usage, for a value that has no record in the history."""
         self.bytes += RECORD_BYTES + len(value.key) + _unshared(value.parts, ())
 
     def after(self, revision: int) -> list[Record]:
@@ -92,7 +92,7 @@ class History:
         return list(_records(self._blocks[self._block(revision) :], opened, self._live, revision))
 
     def following(self, revision: int) -> Iterator[Record]:
-        """``after``, one by one. Nothing may change meanwhile. A compressed record takes some 50 µs."""
+        """Like ``after``, but lazy. The history must not change meanwhile. A compressed record takes some 50 µs."""
         opened = self._open
         if self._blocks and not (opened and opened[0].revision <= revision):
             for block in islice(self._blocks, self._block(revision), None):
@@ -100,7 +100,7 @@ class History:
         yield from islice(opened, bisect_right(opened, revision, key=_revision), None)
 
     def frozen(self, revision: int) -> Iterator[Record]:
-        """``after`` as of the moment of the call. Compressed records are read when they are requested."""
+        """Like ``after``, but lazy, and unaffected by later changes. Blocks are decompressed during the iteration."""
         blocks, opened = self._blocks[self._block(revision) :], list(self._open)
         return _records(blocks, opened, dict(self._live) if blocks else {}, revision)
 

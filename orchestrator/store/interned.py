@@ -14,6 +14,6 @@ def interned_changes(changes: list[Change]) -> list[Change]:
 def _change(change: Change) -> Change:
     if not change.parts:
         return change
-    # As ``interned`` does, but without a call for each part.
+    # ``interned`` is inlined here to save a call for each part.
     parts = tuple([part if part is None or len(part) < MIN_BYTES else cached(part) for part in change.parts])
     return Change(change.key, parts, change.expect, change.fields, change.lease, change.cause)

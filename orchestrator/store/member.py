@@ -1,12 +1,12 @@
 """One member of a group: it answers the proposals and reads that it is asked for, and revokes expired leases as leader.
 
 Any member can be asked. It forwards a proposal to the leader and answers when its own copy has applied it. A read waits
-until the leader has confirmed up to which index it must see, and is then served here.
+until the leader has confirmed the log index that the read must reflect, and is then served here.
 
 A proposal that may be retried has a request id (assigned here if it has none). It is proposed again until it appears in
-the log or its reply in the state. Each attempt states up to which index no log entry contains it; a leader refuses it
-once its reply may have been forgotten. Any other proposal is made once. If the leader is lost meanwhile, its outcome is
-unknown.
+the log or its reply in the state. Each attempt carries an index up to which the log is known not to contain the
+proposal. A leader refuses the attempt if that index is so old that the reply to an earlier attempt may have been
+forgotten. Any other proposal is made once. If the leader is lost meanwhile, its outcome is unknown.
 
 This class owns no task and no socket. The owner calls ``catch_up`` about every tick, ``receive`` for each message, and
 ``perform`` as long as there is work.
@@ -64,7 +64,7 @@ AnswerProposal = Callable[[Applied | Lost], None]
 class _Operation:
     """A pending proposal. ``term`` is that of its log entry, ``asked`` its age when the leader was last asked.
 
-    ``only``: the term whose leader decided it. In another term it is dropped (0: any term may have it).
+    ``only``: the only term in which it may be appended; in another term it is dropped (0: any term).
     """
 
     __slots__ = ("age", "answer", "asked", "command", "only", "retriable", "since", "term", "token", "tried")
@@ -220,7 +220,7 @@ class Member:
         if self.leads:
             for lease in self.deadlines.take_due(self._now()):
                 if self.replica.machine.leases.get(lease) is not None:
-                    # The next leader restarts the lease, so it must not apply this decision.
+                    # The next leader renews the lease, so this revocation is valid in the current term only.
                     command = Revoke(at, lease, expired=True)
                     self._ending.append(_Operation(self._token(), command, None, False, self.replica.raft.term))
 
@@ -267,7 +267,7 @@ class Member:
             self._bury(entry.term)
 
     def _bury(self, term: int) -> None:
-        """Proposes again what was placed in the log before ``term``: terms only grow, so it is never committed."""
+        """Retries the pending proposals whose log entries are of terms before ``term``: they can no longer commit."""
         for index in list(self._placed):
             dead = [operation for operation in self._placed[index] if operation.term < term]
             alive = [operation for operation in self._placed[index] if operation.term >= term]
@@ -428,7 +428,7 @@ class Member:
     def _retry(self, operation: _Operation, *, dead: bool = False) -> None:
         """Proposes the operation again if that is safe and needed. ``dead``: its earlier entry can never be committed.
 
-        It is not needed if the state has the reply. Otherwise a member that received a snapshot would propose
+        No retry is needed if the reply is stored. Without that check, a member that received a snapshot would propose
         everything again, fall behind because of that, and need the next snapshot. After too many entries a missing
         reply proves nothing.
         """

@@ -1,8 +1,8 @@
 """Delays commit notifications to other members briefly, so that the next append carries them.
 
-In a busy group this saves half of the messages and replies. Only an append without entries is delayed, and not if the
-member waits for what it says. To the core, a delayed or dropped one looks like a slow or lossy network, which it
-tolerates.
+In a busy group this saves half of the messages and replies. Only an append without entries is delayed, and only if the
+member is not waiting for its commit index. To the Raft core, a delayed or dropped append looks like a slow or lossy
+network, which it tolerates.
 """
 
 from __future__ import annotations
@@ -14,8 +14,10 @@ from orchestrator.raft.messages import Append
 from orchestrator.store.wire import Confirmed, Placed, Wire
 
 HOLD_SECONDS = 0.002
-"""About how long a notification is held, and how much longer watchers at other members wait. A client that sends one
-put after another is back sooner: the append of its next put carries the notification."""
+"""About how long a notification is held, and how much longer watchers at other members wait.
+
+A client that sends one put after another does not wait that long: the append of its next put carries the notification.
+"""
 
 
 class Notices:

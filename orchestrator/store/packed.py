@@ -82,7 +82,7 @@ class Block(msgspec.Struct, frozen=True, gc=False):
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list[Row]).decode
 _compress = lz4.block.compress
-"""0.1 µs a record, also for data that cannot be compressed. zlib takes 2.6 µs to save a fifth more."""
+"""LZ4 takes 0.1 µs a record, also for data that cannot be compressed. zlib takes 2.6 µs to save a fifth more."""
 _decompress = lz4.block.decompress
 
 

@@ -23,12 +23,14 @@ MAX_BATCH_OPS = 4096
 """Changes in one ``Batch``. Callers with more must split them."""
 
 AFTER = (1 << 63) - 1
-"""A revision that no key ever has. As ``Change.expect`` it means: the revision that the previous change of the same key
+"""A revision that no key ever has.
+
+As ``Change.expect`` it means: the revision that the previous change of the same key
 in the same ``Batch`` makes.
 
 Several changes of one key can thus be committed together, each made from the result of the one before. The store
-foresees their revisions; if another change gets in between, it refuses the rest as conflicts. Stores that cannot
-foresee revisions, such as etcd, always refuse it.
+predicts their revisions; if another change gets in between, it refuses the rest as conflicts. Stores that cannot
+predict revisions, such as etcd, always refuse ``AFTER``.
 """
 
 Parts = tuple[bytes, ...]
@@ -187,7 +189,7 @@ class Range(Ask[RangeReply]):
     stamp_only: bool = False
     """Reply with ``stamp_of`` the values instead of the values."""
     counted: bool = True
-    """False: ``RangeReply.count`` may be 0. At an old revision the count takes a pass over all changes since."""
+    """If False, ``RangeReply.count`` may be 0. At an old revision, that saves a pass over all later changes."""
 
 
 class GetReply(msgspec.Struct, frozen=True, array_like=True):
@@ -231,7 +233,7 @@ class Watch(Ask[WatchReply]):
     tag: str = ""
     """Chosen by the subscriber and repeated in every frame of this watch."""
     repeats: bool = True
-    """Send the empty ``Changes`` also if the revision is that of the frame before."""
+    """Send a progress frame (an empty ``Changes``) even if the revision has not changed since the previous frame."""
 
 
 class Event(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -451,7 +453,7 @@ class Versions(Ask[list[Committed]]):
 class Until(Ask[list[Committed]]):
     """The last changes of all keys up to ``revision``, the newest first: some hundred at most, none if none is kept.
 
-    Only those after the revision ``after``. A transaction is never split.
+    Only changes after the revision ``after`` are included. A transaction is never split.
     """
 
     revision: int
@@ -470,7 +472,7 @@ class SinceReply(msgspec.Struct, frozen=True, array_like=True):
 class Since(Ask[SinceReply]):
     """The first changes after ``revision``, some hundred at most. Raises ``Refused`` as ``Watch`` does.
 
-    ``least``: answer without any while there are fewer revisions since.
+    The reply has no changes while fewer than ``least`` revisions follow ``revision``.
     """
 
     revision: int

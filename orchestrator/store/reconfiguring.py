@@ -18,7 +18,7 @@ LOOK_SECONDS = 0.02
 
 
 class Reconfiguring:
-    """``wake`` makes the owner process the core's output. Every method raises ``Refused``."""
+    """``wake`` makes the store process the Raft core's output. Every method may raise ``Refused``."""
 
     def __init__(self, raft: Raft, clock: Clock, wake: Callable[[], None]) -> None:
         self._raft = raft

@@ -29,7 +29,10 @@ from orchestrator.store.snapshot import Loading, dump
 SNAPSHOT_ENTRIES = 100_000
 """Entries in the log after which a snapshot is due. Replaying them takes a second at most."""
 SNAPSHOT_BYTES = 64 << 20
-"""Bytes in the log after which a snapshot is due, or the size of the last one if larger: each byte is written twice."""
+"""A snapshot is due when the log has this many bytes, or as many as the last snapshot if that is larger.
+
+So each byte is written about twice: to the log and to a snapshot.
+"""
 KEPT_ENTRIES = 8_192
 """Applied entries kept in memory for members that lag. A member that lags more gets a snapshot."""
 KEPT_BYTES = 32 << 20
@@ -318,7 +321,7 @@ class Replica:
             self._incoming = None
             self.raft.step(install)
             if self.raft.log.mark == install.mark and self.raft.log.last == install.mark.index:
-                self._received = Received(install.mark, machine, incoming.chunks)  # else the core had the entries
+                self._received = Received(install.mark, machine, incoming.chunks)  # else the log had its entries
 
 
 def _stale(recovered: Recovered) -> bool:

@@ -9,9 +9,10 @@ MAX_REMEMBERED = 4096
 
 
 def forgotten(since: int, index: int) -> bool:
-    """Whether a proposal that no log entry up to ``since`` contains might be applied a second time at ``index``.
+    """Whether a retried proposal might be applied a second time if it is appended at ``index``.
 
-    With that many entries in between, its reply may have been stored and forgotten again.
+    No log entry up to ``since`` contains the proposal. If more than ``MAX_REMEMBERED`` entries follow, the reply to an
+    earlier attempt may have been stored and forgotten again.
     """
     return index - since > MAX_REMEMBERED
 

@@ -10,7 +10,7 @@ COMPACT_SECONDS = 5.0
 """The interval between checks for old history."""
 COMPACT_REVISIONS = 4096
 COMPACT_MAX_SECONDS = 60.0
-"""At least ``COMPACT_REVISIONS`` are removed at a time, or fewer once a minute, so that an idle store hardly writes."""
+"""Fewer than ``COMPACT_REVISIONS`` are compacted only once in this interval, so that an idle store hardly writes."""
 STEP_RECORDS = 1024
 """Records removed by one command. That takes about a millisecond, during which the store does nothing else."""
 CATCH_UP_STEPS = 16
@@ -18,11 +18,13 @@ CATCH_UP_STEPS = 16
 
 
 class Retention(msgspec.Struct, frozen=True):
-    """How much history is kept: a record is removed when it is older, or when there are more newer ones."""
+    """How much history is kept: a record is removed after ``seconds``, or when more than ``records`` are newer."""
 
     seconds: float = 480.0
-    """A kube-apiserver keeps a revision for 5 to 10 minutes, and clients rely on both limits. Here up to
-    ``COMPACT_MAX_SECONDS`` come on top."""
+    """A kube-apiserver keeps a revision for 5 to 10 minutes, and clients rely on both limits.
+
+    Here a revision may be kept up to ``COMPACT_MAX_SECONDS`` longer than this value.
+    """
     records: int = 200_000
     check_seconds: float = COMPACT_SECONDS
 

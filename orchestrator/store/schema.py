@@ -26,7 +26,8 @@ TABLES = (
 async def prepare(path: str, query: Query, *, keep: bool) -> int:
     """Checks that the file is a log or new, makes writes durable, and upgrades the file to the current format.
 
-    Returns the format that it had. ``keep``: the upgrade stays in an open transaction, which ends with the connection.
+    Returns the format that it had. With ``keep`` the file stays unchanged: the upgrade is not committed, and is rolled
+    back when the connection closes.
     """
     application = int((await query("PRAGMA application_id"))[0][0])
     tables = int((await query("SELECT count(*) FROM sqlite_master"))[0][0])

@@ -2,8 +2,8 @@
 
 A log entry or a chunk of a snapshot is encrypted as a whole with AES-256-GCM if one of the prefixes occurs in it. Its
 position in the log is authenticated too, so that no two can be exchanged. Encrypted bytes begin with ``MARKER``, the
-first four bytes of the encryption key's SHA-256 and the nonce. Data that is not encrypted, or with an older key, can be
-read, and makes a snapshot due that encrypts it with the current key.
+first four bytes of the encryption key's SHA-256 and the nonce. Data that is unencrypted or encrypted with an older key
+can still be read. It triggers a snapshot, which encrypts it with the current key.
 """
 
 from __future__ import annotations
@@ -216,7 +216,7 @@ class SealedLog:
         return self._keys.seal(data, place, self._random_bytes(NONCE_BYTES))
 
     def _current(self, sealed: bytes) -> bool:
-        """Whether the first key encrypted it."""
+        """Whether ``sealed`` was encrypted with the current key, the first of the keyring."""
         return sealed[2 : 2 + NAME_BYTES] == self._keys.first
 
 

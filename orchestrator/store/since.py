@@ -11,7 +11,7 @@ from orchestrator.store.reading import check_revision
 MAX_CHANGES = 256
 """Changes in one reply. It takes some 0.5 ms, during which the store does nothing else."""
 MAX_BYTES = 1 << 20
-"""The size of the values in one reply. A larger one is sent alone."""
+"""The maximum total size of the values in one reply. A larger value is sent alone."""
 
 _encode = msgspec.msgpack.Encoder().encode
 

@@ -161,7 +161,7 @@ def _base(compacted: int, live: list[Value], records: list[Record]) -> Iterator[
 
 
 def _drained(records: list[Record]) -> Iterator[Record]:
-    """Releases each record when it is done with. Freeing all of them at once would block the process noticeably."""
+    """Yields and frees the records one by one. Freeing all of them at once would block the process noticeably."""
     records.reverse()
     while records:
         yield records.pop()

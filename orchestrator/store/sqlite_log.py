@@ -29,8 +29,10 @@ from orchestrator.store.wal import Tail, inspect
 from orchestrator.store.watermark import Watermark
 
 CHECKPOINT_IDLE_BYTES = 4 << 20
-"""Bytes written to the WAL since the last checkpoint after which the next idle moment is used for another one. It takes
-some 4 ms, or 10 ms for three times as much, and delays all requests that arrive meanwhile."""
+"""Once the WAL has grown by this many bytes, the next idle moment is used for a checkpoint.
+
+A checkpoint takes some 4 ms, or 10 ms for three times as many bytes, and delays all requests that arrive meanwhile.
+"""
 CHECKPOINT_BYTES = 8 << 20
 """Bytes after which a checkpoint is made between two appends, even if there is no idle moment."""
 RESERVED_BYTES = 16 << 20
@@ -40,7 +42,7 @@ FRAME_BYTES = 4096 + 24
 STEP_BYTES = 1 << 20
 """Bytes of the log removed by one statement, which delays the next append by some milliseconds."""
 STEP_CHUNKS = 2
-"""Chunks of a snapshot removed by one statement: about as many bytes."""
+"""Chunks of a snapshot removed by one statement: about ``STEP_BYTES`` in total."""
 ROW_BYTES = 1 << 10
 """The cost of removing a small row, expressed in bytes."""
 LARGE = 1 << 62
@@ -267,7 +269,7 @@ class SqliteLog:
         return list(await self._shielded(self._connection.execute_fetchall(sql, parameters)))
 
     async def _write(self, operation: str, sql: str, parameters: tuple[Any, ...], *, size: int = LARGE) -> None:
-        """``size``: of a write that may run on the caller's thread, if the connection allows it."""
+        """Pass ``size`` (bytes) to let a small write run on the caller's thread, if the connection allows it."""
         if self._read_only:
             raise LogFailed(self.path, operation, "it is open to be read only")
         try:
@@ -279,7 +281,7 @@ class SqliteLog:
             raise failure from error
 
     async def _written_here(self, sql: str, parameters: tuple[Any, ...], size: int) -> bool:
-        """Writes on the caller's thread if the connection allows it and its own thread is idle. Returns whether."""
+        """Writes on the caller's thread if the connection allows it and its own thread is idle; else returns False."""
         if not isinstance(self._connection, Prompt) or not self._connection.willing(size):
             return False
         await asyncio.sleep(0)  # let messages to other members leave before the loop waits for the disk
@@ -321,7 +323,7 @@ def _splice(path: str, row: int, entries: list[Entry], batch: Batch, mark: Mark)
 
 
 def _make_room(path: str, lock: FileLock) -> None:
-    """Creates directory and file, and takes the lock. The synced directory keeps the file through a power cut."""
+    """Creates directory and file, and takes the lock. Syncs the directory, so the file survives a power cut."""
     directory = os.path.dirname(os.path.abspath(path))
     os.makedirs(directory, mode=0o700, exist_ok=True)
     lock.take(path)
@@ -335,7 +337,7 @@ def _make_room(path: str, lock: FileLock) -> None:
 
 
 def _reserve(path: str, size: int) -> None:
-    """Fills the WAL with zeros, which SQLite does not take for frames. On a full disk it grows later."""
+    """Fills the WAL with zeros, which SQLite ignores as invalid frames. If the disk is full, the WAL grows later."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         have = os.fstat(descriptor).st_size

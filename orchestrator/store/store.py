@@ -82,7 +82,7 @@ LEAST_WAIT_SECONDS = 0.01
 
 
 class _Again(Tell):
-    """Time to send watchers again what their mailboxes did not accept."""
+    """Time to resend the frames that the mailboxes of watchers did not accept."""
 
 
 class _Progress(Tell):
@@ -143,12 +143,12 @@ class Store(Actor):
         self.context.send_every(self._check_seconds, _CompactNow())
 
     def _hear(self, frame: bytes) -> None:
-        """Handles a message of another member. Ignores one that cannot be decoded: it is damaged, or newer."""
+        """Handles a message of another member. Ignores an undecodable one: it is damaged or of a newer version."""
         try:
             said = decode_wire(frame)
         except (msgspec.MsgspecError, UnicodeDecodeError) as wrong:
             self._misheard += 1
-            if self._misheard.bit_count() == 1:  # the first, the second, the fourth, ...
+            if self._misheard.bit_count() == 1:  # log only the 1st, 2nd, 4th, 8th, ... failure
                 self.context.log.warning("a member is not understood", times=self._misheard, reason=str(wrong))
             return
         self._member.receive(said)

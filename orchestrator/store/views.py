@@ -1,4 +1,4 @@
-"""The events that one committed record means to different watchers. Equal ones are created once and shared."""
+"""Converts a committed record to the event that each watcher's filter requires. Equal events are shared."""
 
 from __future__ import annotations
 

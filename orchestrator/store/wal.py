@@ -31,7 +31,7 @@ class Tail(NamedTuple):
     """What follows the last complete transaction. If ``frames`` is 0, nothing does."""
 
     transactions: int
-    """Complete transactions before it."""
+    """The number of complete transactions before the tail."""
     frames: int
     bytes: int
 

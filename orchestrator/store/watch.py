@@ -68,7 +68,7 @@ class Watcher:
         self.idle = True
         """Whether nothing was sent since the last round of progress frames."""
         self.revision = revision
-        """Everything up to this revision was sent or waits."""
+        """All events up to this revision were sent or are in ``waiting``."""
         self.waiting: deque[Event] | None = None
         """None if nothing waits: an empty deque takes a kilobyte."""
         self.audience: Audience[Watcher] | None = None

@@ -40,7 +40,7 @@ class Placed(msgspec.Struct, frozen=True, array_like=True, tag=33):
 
 
 class Confirm(msgspec.Struct, frozen=True, array_like=True, tag=34):
-    """Asks at which index a read may be served that was requested before now. ``lease``: also renews that lease."""
+    """Asks the leader for the read index of the reads requested so far. If ``lease`` is set, also renews that lease."""
 
     sender: int
     to: int

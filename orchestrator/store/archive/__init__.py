@@ -1,8 +1,8 @@
-"""The history of a day: every committed change, recorded beside the store in files of its own.
+"""The long-term history: every committed change, recorded in files that are separate from the store's.
 
-The store neither waits for it nor knows it: the recorder fetches changes from time to time, and asks for nothing while
-a write is under way. The API server reads from it what the store has compacted. Like the store it knows no Kubernetes
-kinds. It imports ``actors`` and the store's protocol. The modules in reading order:
+The store does not depend on this package or wait for it: the recorder fetches changes from time to time, and asks for
+nothing while a write is under way. The API server reads from it what the store has compacted. Like the store it knows
+no Kubernetes kinds. It imports ``actors`` and the store's protocol. The modules in reading order:
 
 - ``keeping``: how much is kept
 - ``protocol``, ``recorder``: the messages, and the actor that answers them

@@ -1,6 +1,6 @@
 """Changes as they are stored: blocks sorted by key, compressed, and encrypted where they contain a Secret.
 
-Sorted, equal specs are next to each other, which saves a seventh of the space. A change takes some 130 bytes.
+Sorting puts equal specs next to each other, which saves a seventh of the space. A change takes some 130 bytes.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class Blocks:
         self._random_bytes = random_bytes
 
     def pack(self, changes: Sequence[Committed], place: bytes) -> bytes:
-        """``place`` is authenticated too, so that no two blocks can be exchanged."""
+        """Encodes a block. Encryption also authenticates its position ``place``, so that blocks cannot be swapped."""
         data = _encode(sorted(changes, key=_order))
         packed: bytes = lz4.block.compress(data)
         if any(prefix in data for prefix in self._prefixes):

@@ -21,7 +21,7 @@ from orchestrator.store.fields import match
 from orchestrator.store.protocol import Committed, Range, RangeReply, Value
 
 PARTS = 16
-"""Segments that make up the whole history. With more, the copies of the state take more room."""
+"""The intended number of segments. More would take more space, because each begins with a copy of the state."""
 STATE_SHARE = 3
 """A segment is at least this many times as large as its state, so that the changes get most of the room."""
 SPARE_BYTES = 6 << 20
@@ -31,7 +31,7 @@ PAGE = 512
 
 
 STATE_PART = 4
-"""The state may take at most this part of the room."""
+"""One copy of the state may take at most ``Keeping.bytes / STATE_PART``."""
 
 
 class NotKept(Exception):
@@ -43,7 +43,7 @@ class TooSmall(Exception):
 
 
 class Files:
-    """``through`` is the last recorded revision; 0: nothing is recorded."""
+    """The segments in one folder. ``through`` is the last recorded revision; 0: nothing is recorded."""
 
     def __init__(self, folder: Path, keeping: Keeping, blocks: Blocks | None = None) -> None:
         self._folder = folder
@@ -161,7 +161,7 @@ class Files:
         return [found.get(key) for key in keys]
 
     def range(self, query: Range) -> RangeReply:
-        """As the store answers it, but where the reply is not the last page, ``count`` is 0. Raises ``NotKept``."""
+        """Answers like the store, except that ``count`` is 0 on all pages but the last. Raises ``NotKept``."""
         with self._reading(query.revision) as segment:
             found: list[Value] = []
             for value in _standing(segment, query):
@@ -187,7 +187,7 @@ class Files:
     def _changes(self, key: str, before: int) -> Iterator[Committed]:
         """The changes of ``key`` before the revision ``before`` (0: all), the newest first."""
         standing: Value | None = None
-        """The value with which the segment that was read last begins. Its change may be in the one before."""
+        """The key's value at the start of the segment just read. An older segment may hold the change that wrote it."""
         for segment in reversed(self._segments):
             if before and segment.revision >= before:
                 continue
@@ -258,5 +258,5 @@ def _standing(segment: Segment, query: Range) -> Iterator[Value]:
 
 
 def _unexplained(value: Value) -> Committed:
-    """A change of which only the result is recorded."""
+    """A change without time and cause, for a value whose write was not recorded."""
     return Committed(value.mod_revision, 0, False, b"", value)

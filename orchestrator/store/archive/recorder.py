@@ -38,15 +38,15 @@ from orchestrator.store.sealing import load_keys
 LOOK_SECONDS = 0.25
 """How often the recorder asks for changes. The store keeps the last thousand ready to be sent."""
 LEAST_CHANGES = 256
-"""Fewer changes are fetched only after ``FLUSH_SECONDS``, so that an idle cluster hardly writes."""
+"""Fewer changes than this are fetched only after ``FLUSH_SECONDS``, so that an idle cluster hardly writes."""
 FLUSH_SECONDS = 30.0
 ASK_SECONDS = 30.0
 PAGE = 500
 """Values that are read at a time when a segment begins with the whole state."""
 PAUSE_SECONDS = 0.01
-"""Between two pages, for the store's other clients."""
+"""The pause between two pages of the state, in which the store can serve its other clients."""
 RETRY_SECONDS = 5.0
-"""After a failure, such as a full disk. The store has the changes of the last minutes."""
+"""The delay before a retry after a failure, such as a full disk. The store keeps the changes of the last minutes."""
 
 T = TypeVar("T")
 
@@ -145,7 +145,7 @@ class Recorder(Actor):
             await self._begin(shared)
 
     async def _shared(self, low: int, high: int) -> int:
-        """The last revision up to ``high`` that is recorded as the store has it. ``low`` is one."""
+        """The last revision up to ``high`` at which the files agree with the store. They agree at ``low``."""
         if low == high or await self._same(high):
             return high
         while high - low > 1:
@@ -163,7 +163,7 @@ class Recorder(Actor):
         return recorded == [None if change.deleted else change.value for change in changes]
 
     async def _fetch(self, least: int) -> bool:
-        """Add the next changes if there are at least so many. Returns whether there are more."""
+        """Add the next changes if at least ``least`` revisions are new. Returns whether there are more."""
         try:
             reply: SinceReply = await self._ask(Since(self._through, least))
         except Refused as refused:
@@ -231,7 +231,7 @@ class Recorder(Actor):
         )
 
     async def _read(self, revision: int, read: Callable[..., T], *args: Any) -> T:
-        """``read`` needs all changes up to ``revision``."""
+        """Call ``read`` on the files, after fetching any missing changes up to ``revision``."""
         if revision > self._through or not self._ready.is_set():
             await self._catch_up()
         try:

@@ -1,7 +1,8 @@
 """One file of the recorded history: the whole state at its first revision, and the changes since.
 
-The state is in chunks, the changes in blocks. For each key, ``changes`` names the blocks to look at. Keys are hashed
-there; if two have the same hash, one block more is read. A file without a row in ``about`` was not completed.
+The state is in chunks, the changes in blocks. For each key, the table ``changes`` names the blocks to look at. Keys are
+hashed there; if two have the same hash, one block more is read. A file without a row in the table ``about`` was not
+completed.
 """
 
 from __future__ import annotations
@@ -29,15 +30,15 @@ TABLES = (
     "CREATE TABLE changes (key INTEGER NOT NULL, block INTEGER NOT NULL, PRIMARY KEY (key, block)) WITHOUT ROWID",
 )
 SYNCHRONOUS = "NORMAL"
-"""A power cut may take the last changes, which are fetched from the store again, but leaves a sound file."""
+"""A power cut may lose the last changes, which are then fetched from the store again, but cannot corrupt the file."""
 BLOCK_CHANGES = 256
-"""A block is stored again with the next changes while it has fewer. Reading one takes about a millisecond."""
+"""New changes are added to the last block until it has this many. Reading a block takes about a millisecond."""
 LAST_TEXT = "\U0010ffff"
 """Sorts after every key."""
 
 
 class Segment:
-    """``revision`` and ``at``: the state with which it begins. ``through``: the last revision that is recorded."""
+    """One file. It begins with the state at ``revision`` and time ``at``; ``through`` is its last revision."""
 
     def __init__(self, path: Path, blocks: Blocks) -> None:
         self.path = path
@@ -73,7 +74,7 @@ class Segment:
         return self._connection
 
     def load(self) -> bool:
-        """Reads what the file is about. False: it was not completed. Raises ``UnknownFormat``, ``sqlite3.Error``."""
+        """Reads the file's metadata. Returns False if it is incomplete. Raises ``UnknownFormat``, ``sqlite3.Error``."""
         found = int(self._database.execute("PRAGMA user_version").fetchone()[0])
         if found > FORMAT:
             raise UnknownFormat(str(self.path), found, FORMAT)
@@ -90,7 +91,7 @@ class Segment:
         return sum(file.stat().st_size for file in self._files())
 
     def finish(self) -> None:
-        """Nothing will be added any more: leaves a single file."""
+        """Closes the segment for good, and merges SQLite's write-ahead log into its file."""
         self._growing = []
         self._database.execute("PRAGMA journal_mode = DELETE")
         self.close()
@@ -142,7 +143,7 @@ class Segment:
             self._growing = []
         self._growing = [*self._growing, *changes]
         first, at = self._growing[0].revision, self._growing[0].at
-        if at < self.at:  # it was made while the state was read
+        if at < self.at:  # the change was committed while the initial state was being read
             self.at = at
             self._database.execute("UPDATE about SET at = ?", (at,))
         data = self._blocks.pack(self._growing, _block_place(first))

@@ -47,7 +47,7 @@ class Batches:
                     if changes:
                         group.create_task(lane_of(changes))
         except ExceptionGroup as errors:
-            # One error is enough: the outcome of the other tasks is as unknown as after any lost answer.
+            # Report only the first error. The outcome of the other tasks is unknown, as after any lost answer.
             raise errors.exceptions[0] from errors
         ordered = [results[number] for number in range(len(batch.changes))]
         done = [result.revision for result in ordered if result.outcome is Outcome.DONE]

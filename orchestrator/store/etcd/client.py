@@ -47,7 +47,7 @@ class EtcdCompacted(Exception):
 
 
 class EtcdClient:
-    """Uses the first of ``endpoints`` that answers, for as long as it does."""
+    """Uses the first of ``endpoints`` that answers, and switches to the next only when that one fails."""
 
     def __init__(self, endpoints: list[str]) -> None:
         self._endpoints = [Connections(one if "://" in one else f"http://{one}") for one in endpoints]

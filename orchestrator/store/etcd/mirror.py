@@ -14,7 +14,10 @@ from orchestrator.store.protocol import Change, Value
 
 
 class Mirror:
-    """Invariant: ``machine`` is etcd's state under ``prefix`` at ``machine.revision``, which counts all of etcd's."""
+    """Invariant: ``machine`` is etcd's state under ``prefix`` at ``machine.revision``.
+
+    The revision also counts changes to keys outside ``prefix``.
+    """
 
     def __init__(self, prefix: str) -> None:
         self.machine = Machine()

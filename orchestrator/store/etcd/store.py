@@ -88,7 +88,7 @@ T = TypeVar("T")
 
 
 class _Again(Tell):
-    """Time to send watchers again what their mailboxes did not accept."""
+    """Time to resend the frames that the mailboxes of watchers did not accept."""
 
 
 class _Progress(Tell):

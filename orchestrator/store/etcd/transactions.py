@@ -1,4 +1,4 @@
-"""Transactions in etcd. The conditions are those of nested transactions, so that the answer shows which of them failed.
+"""Runs the store's transactions in etcd, as nested transactions, so that the answer shows which condition failed.
 
 A compare of a value is evaluated here with the value that the mirror knows, on condition that it is still the current
 one.
@@ -137,7 +137,7 @@ class Transactions:
         return TxnReply(False, revision, results) if refused else None
 
     def _refused(self, error: EtcdRefused, txn: Txn) -> TxnReply:
-        """etcd does not say which change it refused, so the result names all that are possible."""
+        """etcd does not say which change it refused, so the reply marks every change that may have been the cause."""
         outcome = {NO_LEASE: Outcome.NO_LEASE, NO_SPACE: Outcome.NO_SPACE}.get(error.message)
         if outcome is None:
             raise error

@@ -25,7 +25,7 @@ OPERANDS = {
 
 
 class Prepared(msgspec.Struct, frozen=True):
-    """One change as a request to etcd. ``refused``: it is impossible with the current value, whatever its condition."""
+    """One change as a request to etcd. ``refused`` is the result if the current value makes the change impossible."""
 
     compares: list[Json]
     operation: Json | None
@@ -33,7 +33,10 @@ class Prepared(msgspec.Struct, frozen=True):
 
 
 def prepare(change: Change, standing: Value | None, prefix: str) -> Prepared:
-    """``standing`` is the value that the mirror knows. A change that depends on it is made conditional on it."""
+    """Builds the request for ``change``. ``standing`` is the key's value in the mirror.
+
+    If the change keeps parts or fields of that value, the request also checks that the value is still current.
+    """
     key = b64(prefix + change.key)
     if change.expect == AFTER:
         return Prepared([], None, Result(Outcome.CONFLICT, standing.mod_revision if standing is not None else 0))
@@ -58,7 +61,7 @@ def prepare(change: Change, standing: Value | None, prefix: str) -> Prepared:
 
 
 def stands_at(key: str, revision: int) -> Json:
-    """The compare that ``key`` (in base64) has this mod revision of the store (0: does not exist)."""
+    """An etcd compare that holds if ``key`` (in base64) has this mod revision in the store's numbering (0: missing)."""
     wanted = revision + FIRST_REVISION if revision else 0
     return {"key": key, "target": "MOD", "result": "EQUAL", "mod_revision": str(wanted)}
 
@@ -102,7 +105,7 @@ def read_value(response: Json, prefix: str) -> Value | None:
 
 
 def result(change: Change, response: Json, revision: int, prefix: str) -> Result:
-    """The result of a successful change. The last value of a delete has its own revision, not the delete's."""
+    """The result of a successful change. A deleted value keeps its mod revision, not that of the delete."""
     if change.parts is not None:
         return Result(Outcome.DONE, revision)
     previous = response.get("response_delete_range", {}).get("prev_kvs", [])
@@ -110,7 +113,7 @@ def result(change: Change, response: Json, revision: int, prefix: str) -> Result
 
 
 def once(request: str) -> tuple[Json, Json]:
-    """The compare that a request has not been done yet, and the read of its stored reply if it has."""
+    """A compare that holds if the request has not been applied yet, and an operation that reads its stored reply."""
     key = b64(REQUESTS + request)
     return {"key": key, "target": "VERSION", "result": "EQUAL", "version": "0"}, {"request_range": {"key": key}}
 

@@ -25,7 +25,7 @@ class Header:
         self._bytes = (0, b"")
 
     def at(self, revision: int) -> Json:
-        """``revision`` is the store's own."""
+        """The header for an answer at ``revision``, which is converted from the store's numbering to etcd's."""
         return {
             "cluster_id": self._cluster,
             "member_id": self._member,
@@ -46,7 +46,7 @@ class Header:
 
 
 def member_id(name: str) -> int:
-    """The number of a member of a group, an id for any other name, and 0 for an empty one."""
+    """The etcd member id for a name: N for ``member-N``, 0 for an empty name, otherwise ``id_of(name)``."""
     _, _, member = name.rpartition("member-")
     return int(member) if member.isdigit() else id_of(name) if name else 0
 

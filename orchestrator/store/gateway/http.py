@@ -48,7 +48,7 @@ class Request:
 
 
 class Connection(asyncio.Protocol):
-    """Calls ``serve`` with one request at a time. ``serve`` must have it answered, or streamed and ended."""
+    """Calls ``serve`` with one request at a time. ``serve`` must answer it, or stream an answer and end the stream."""
 
     def __init__(self, serve: Callable[[Request], None], closed: Callable[[Connection], None]) -> None:
         self._serve = serve

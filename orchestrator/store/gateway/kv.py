@@ -44,15 +44,15 @@ SORT_TARGETS = ("KEY", "VERSION", "CREATE", "MOD", "VALUE")
 MAX_BATCH = 512
 """Puts in one batch. This limits how long the store is busy with it."""
 PUMPS = 2
-"""Batches pending at a time: one is written to disk, one waits for it."""
+"""Batches pending at a time: one is being written to disk, and the other waits behind it."""
 OVERLAP = 32
-"""Waiting puts that justify a second pending batch. Fewer wait for the first one, and share the next fsync."""
+"""A second batch is sent only if this many puts wait. Fewer puts wait for the first batch and share the next fsync."""
 MAX_EXPECTED = 64
 MAX_TURNS = 16
 """Turns of the event loop, some 10 µs each, in which the clients of the last batch may send their next puts."""
 ASK_SECONDS = 30.0
 BEFORE_ALL = -1
-"""Asks for the revision of the empty store, since 0 means the current one."""
+"""Stands for the revision of the empty store in a read, because revision 0 means the current one."""
 KEEP_ORDER = {
     "VERSION": lambda value: value.version,
     "CREATE": lambda value: value.create_revision,

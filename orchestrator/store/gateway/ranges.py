@@ -9,7 +9,7 @@ import msgspec
 from orchestrator.store.gateway.errors import INVALID_ARGUMENT, KEY_MISSING, GatewayError
 
 EVERYTHING = b"\x00"
-"""As end: no end. As both key and end: all keys."""
+"""As the end of a range, this value means no upper bound. As both key and end, it selects all keys."""
 _LAST = "\U0010ffff"
 
 
