@@ -63,7 +63,7 @@ class TokenReader(Protocol):
     """Reads one kind of bearer tokens, which are good for the audiences of the API server."""
 
     async def identity(self, token: str) -> Identity | None:
-        """None: the token is of another kind. Raises ``Unauthenticated``."""
+        """The user of a token; None if the token is of another kind. Raises ``Unauthenticated``."""
 
 
 class Authenticator:
@@ -122,7 +122,8 @@ class Authenticator:
         return account_identity(claims), good
 
     async def _check_bound(self, claims: Claims) -> None:
-        """The objects that the token is bound to still exist and are the same. Raises ``Unauthenticated``."""
+        """Check that the objects to which the token is bound still exist with the same uid. Raises
+        ``Unauthenticated``."""
         namespace = claims.namespace
         bound = [(object_key("", "serviceaccounts", namespace, claims.account), claims.account_uid)]
         if claims.pod:

@@ -101,7 +101,7 @@ class Authorizer:
             raise self.denied(call.identity, asked)
 
     def denied(self, who: Identity, asked: Attributes) -> errors.StatusError:
-        """The error for what ``allows`` does not allow."""
+        """The Forbidden error for a request that ``allows`` refused."""
         return errors.forbidden(asked.group, asked.resource, asked.name, self.why_not(who, asked))
 
     def why_not(self, who: Identity, asked: Attributes) -> str:

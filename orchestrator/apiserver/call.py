@@ -1,4 +1,4 @@
-"""One request with the facts of its resource, and the answers that handlers give."""
+"""A request together with its resource (``Call``), and helpers that build the responses of handlers."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class Call:
         self.identity = identity
         self.request = request
         self.resource = resource
-        """In the version that the request names."""
+        """The resource, in the version that the request names."""
         self.now = now
         self.subscriber = subscriber
         self.tag = tag

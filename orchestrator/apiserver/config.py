@@ -60,7 +60,7 @@ class ServerConfig:
     authentication_file: str = ""
     """The file that ``authentication`` was read from. The server reloads it when it changes."""
     token_webhook: tuple[Service, float] | None = None
-    """A service that knows more tokens, and the seconds for which its answers are kept."""
+    """The webhook that authenticates bearer tokens, and the number of seconds for which its answers are cached."""
     authorizers: Authorizers | None = None
     """Who decides about callers over HTTPS; None: the node authorizer and RBAC."""
     authorization_file: str = ""

@@ -33,6 +33,6 @@ def read(path: Path, kind: type[T], api_version: str) -> T:
 
 
 def check(path: Path, faults: list[str]) -> None:
-    """Raises ValueError if there are ``faults``."""
+    """Raises ValueError if the list of validation errors, ``faults``, is not empty."""
     if faults:
         raise ValueError(f"{path}: {'; '.join(faults)}")

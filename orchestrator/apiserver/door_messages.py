@@ -140,7 +140,7 @@ class MakeLink(Ask[LinkMade]):
 
 
 class SessionOpened(msgspec.Struct, frozen=True, array_like=True):
-    """``token`` "": the code is unknown, used or too old."""
+    """The reply to ``OpenSession``. ``token`` is "" if the code is unknown, used or expired."""
 
     token: str = ""
     user: str = ""
@@ -148,7 +148,7 @@ class SessionOpened(msgspec.Struct, frozen=True, array_like=True):
 
 
 class OpenSession(Ask[SessionOpened]):
-    """Exchange the code of a link for a token. ``tab``: as in ``Sessions.open``."""
+    """Exchange the one-time code of a login link for a token. ``tab`` is passed to ``Sessions.open``."""
 
     code: str
     tab: str = ""

@@ -23,7 +23,7 @@ MASTER_LEASES = "masterleases/"
 """The prefix of the keys; ``PORT/ADDRESS`` follows."""
 TTL_SECONDS = 15.0
 RECONCILE_SECONDS = 10.0
-"""Both are kube-apiserver's values. They remove a dead server after 15 to 25 s."""
+"""This interval and the lease duration are kube-apiserver's values. They remove a dead server after 15 to 25 s."""
 ENDPOINTS = object_key("", "endpoints", NAMESPACE, NAME)
 SLICES = object_key("discovery.k8s.io", "endpointslices", NAMESPACE, NAME)
 OWN_NAMES = re.compile(rf"{NAME}(-\d+-ipv[46])?")

@@ -22,10 +22,10 @@ MAX_WAITING_PER_USER = 2000
 
 
 class Slot(Protocol):
-    """What a request holds while it runs."""
+    """A concurrency slot, which a request holds while it runs."""
 
     def take_nowait(self) -> bool:
-        """Whether a slot was free."""
+        """Take a slot if one is free, and return whether it was taken."""
 
     async def take(self) -> None:
         """Wait for a free slot. Raises TooManyRequests."""
@@ -51,7 +51,7 @@ class Seat:
             self._held = True
 
     def take_nowait(self) -> bool:
-        """Whether a slot was free."""
+        """Take a slot if one is free, and return whether it was taken."""
         if self._user:
             self._held = self._seats.sit_nowait(self._user)
             return self._held

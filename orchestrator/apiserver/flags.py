@@ -192,7 +192,7 @@ def _pod_security(flags: Mapping[str, Any]) -> Any:
 
 
 def _seats(flags: Mapping[str, Any]) -> int | None:
-    """Priority levels share the sum of both limits."""
+    """The total number of flow control seats: the sum of the limits for read-only and for mutating requests."""
     if not flags.get("enable-priority-and-fairness", True):
         return 0
     limits = {"max-requests-inflight": 400, "max-mutating-requests-inflight": 200}
@@ -221,7 +221,7 @@ SIMPLE = {
     "authorization-config": "authorization_file",
     "enable-bootstrap-token-auth": "bootstrap_tokens",
 }
-"""Flags whose value is that of a setting."""
+"""Flags whose value becomes a ``ServerConfig`` setting unchanged."""
 READERS: dict[str, Callable[[Mapping[str, Any]], Any]] = {
     "admission": _admission,
     "audit": _audit,

@@ -24,7 +24,7 @@ def own_by_update(kinds: Catalog, call: Call, live: Object | None, new: Object) 
         reset=_reset(call),
     )
     if call.subresource == "scale":
-        for entry in entries:  # Upstream keeps no time of what is written through a Scale.
+        for entry in entries:  # Upstream records no time in managed fields for writes through a Scale.
             if entry.get("subresource") == "scale":
                 entry.pop("time", None)
     if entries:

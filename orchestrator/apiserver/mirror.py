@@ -62,7 +62,7 @@ class Mirror:
         self._listeners[resource_prefix(group, plural)].append(listener)
 
     def keep_as(self, group: str, plural: str, form: Callable[[Object], Object]) -> None:
-        """Keep, and pass to listeners, what ``form`` makes of each object."""
+        """Store ``form(object)`` in place of each object, and pass that result to the listeners."""
         self._forms[resource_prefix(group, plural)] = form
 
     def get(self, key: str) -> Object | None:

@@ -97,7 +97,8 @@ def checked(kinds: Catalog, call: Call, body: Object, resource: Resource) -> Obj
 
 
 def unknown_fields(resource: Resource, unknown: list[str]) -> list[str]:
-    """For custom resources upstream checks first the metadata, then the rest, whose errors it sorts."""
+    """The unknown-field errors in upstream's order. For custom resources, errors in the metadata come first, and the
+    others are sorted."""
     if not isinstance(resource, CustomResource):
         return unknown
     return sorted(unknown, key=lambda error: "" if error.startswith(_OF_METADATA) else error)

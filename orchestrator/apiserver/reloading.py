@@ -35,7 +35,7 @@ async def follow(path: Path, load: Callable[[Path], T], use: Callable[[T], None]
 
 
 def _content(path: Path) -> bytes:
-    """b"" if the file cannot be read, as while an editor replaces it."""
+    """The content of the file; b"" if it cannot be read, for example while an editor replaces it."""
     try:
         return path.read_bytes()
     except OSError as error:
@@ -54,7 +54,8 @@ def _load(path: Path, load: Callable[[Path], T], use: Callable[[T], None], *, ag
 
 
 def load_authentication(path: Path, first: AuthenticationConfiguration) -> AuthenticationConfiguration:
-    """``first`` is the configuration of the start, whose rule for anonymous callers stays. Raises ValueError."""
+    """Load a changed authentication file. The settings for anonymous access must stay as in ``first``, the
+    configuration at startup. Raises ValueError."""
     from orchestrator.apiserver.authentication.configuration import load
 
     found = load(path)

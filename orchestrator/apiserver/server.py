@@ -332,7 +332,8 @@ class ApiServer(Actor):
             case WatchEnded():
                 if message.tag.startswith(NODES_TAG):
                     await self._nodes_feed.follow(message.tag.removeprefix(NODES_TAG))
-                elif message.tag in self._followed:  # otherwise it was a watch of this actor before its restart
+                # An unknown tag belongs to a watch from before this actor's restart.
+                elif message.tag in self._followed:
                     await self._follow(message.tag)
             case WatchCredit() | Unwatch():
                 self._store.tell_nowait(message)
@@ -379,7 +380,7 @@ class ApiServer(Actor):
         return Defined(self._kinds.since(message.generation), self._servers.apis())
 
     async def _redefined(self, message: Define, changed: asyncio.Event) -> Defined:
-        """Wait for the next change of a definition since the message came."""
+        """Answer a ``Define`` when a definition has changed, or after ``DEFINE_SECONDS`` at the latest."""
         limit = self.context.clock.call_later(DEFINE_SECONDS, self._answer_waiting)
         try:
             await changed.wait()
@@ -391,7 +392,7 @@ class ApiServer(Actor):
         self._answer_waiting()
 
     def _answer_waiting(self) -> None:
-        """Answer those who wait for a change of a definition."""
+        """Wake all ``Define`` requests that wait for a CustomResourceDefinition to change."""
         self._definition_changed.set()
         self._definition_changed = asyncio.Event()
 
@@ -409,7 +410,7 @@ class ApiServer(Actor):
                 return Fetched({})
         return Fetched(None)
 
-    # The server in its own Service
+    # This server's address in the Service ``default/kubernetes``
 
     async def _keep_endpoints(self, endpoints: EndpointReconciler) -> None:
         while True:
@@ -420,9 +421,9 @@ class ApiServer(Actor):
             await self.context.clock.sleep(RECONCILE_SECONDS)
 
     async def stop(self, exit: Exit) -> None:
-        """Close the audit log and the connections to webhooks, and remove the own address.
+        """Close the audit log and the connections to webhooks, and remove this server's address from the Service.
 
-        Without a majority of the store the address expires with its lease.
+        If the store has no quorum, the address expires with its lease.
         """
         if self._client is not None:
             await self._client.close()

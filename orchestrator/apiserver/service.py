@@ -1,4 +1,4 @@
-"""A service outside that answers reviews, described by a kubeconfig: its URL, authority and our credentials."""
+"""An external webhook that answers reviews. A kubeconfig gives its URL, its CA and this server's credentials."""
 
 from __future__ import annotations
 

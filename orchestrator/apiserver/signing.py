@@ -146,7 +146,8 @@ def _check_common_name(request: x509.CertificateSigningRequest) -> None:
 
 
 def _check_usages(usages: set[str], wanted: list[str]) -> None:
-    """Upstream has a second set for keys that cannot encipher: ECDSA keys need no ``key encipherment``."""
+    """Check that the key usages are exactly ``wanted``. As upstream, ``key encipherment`` may be absent, because ECDSA
+    keys do not support it."""
     if usages not in (set(wanted), set(wanted) - {"key encipherment"}):
         raise ValueError(f"usages did not match [{' '.join(wanted)}]")
 

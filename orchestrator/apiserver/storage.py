@@ -78,7 +78,7 @@ class Storage:
         return await self._ask(self._store.ask(asked, STORE_SECONDS))
 
     async def stamp(self, prefix: str, fields: Mapping[str, str]) -> RangeReply:
-        """The current stamp of a range, without its values."""
+        """The stamp of a range (its number of values and their highest mod revision), read without the values."""
         return await self._ask(self._store.ask(Range(prefix, fields=dict(fields), stamp_only=True), STORE_SECONDS))
 
     async def commit(self, changes: Sequence[Change]) -> list[Result]:

@@ -123,8 +123,8 @@ def _less(left: str, right: str) -> bool:
 def pod_resources(spec: Object) -> Object:
     """Requests and limits of a whole pod, with its overhead.
 
-    They are what the pod has itself, or else the sum of its containers and sidecars, or the most that an init container
-    needs beside the sidecars before it.
+    A pod-level value takes precedence. Otherwise the value is the sum over all containers and sidecars or, if that is
+    more, the most that one init container needs together with the sidecars that start before it.
     """
     total: Object = {}
     for part in ("requests", "limits"):

@@ -27,7 +27,8 @@ _pod = msgspec.msgpack.Decoder(_Pod).decode
 
 
 Need = tuple[str, bytes]
-"""A namespace and the body of a new pod, empty for other kinds. Calls with equal needs look up the same keys."""
+"""What determines the objects that admission looks up: the namespace, and the request body of a new pod (empty for
+other kinds)."""
 
 
 def need_of(call: Call) -> Need | None:
@@ -39,7 +40,7 @@ def need_of(call: Call) -> Need | None:
 
 
 def keys_needed(mirror: Mirror, need: Need) -> Iterator[str]:
-    """The namespace, and the service account and the classes of a new pod, without those that are mirrored."""
+    """The store keys of the namespace and of a new pod's service account and classes, except those in the mirror."""
     namespace, body = need
     yield from _missing(mirror, object_key("", "namespaces", "", namespace))
     if body:

@@ -44,7 +44,7 @@ class Plugin(msgspec.Struct, frozen=True):
     name: str
     run: Callable[[Write], Any]
     """Reads ``write.call``, ``write.old`` and ``write.new``; changes ``write.new`` in place if it ``mutates``. Raises
-    ``StatusError`` to refuse. A coroutine function if it asks ``outside``."""
+    ``StatusError`` to refuse. A coroutine function if ``outside`` is true."""
     handles: Handles = lambda operation, resource, subresource: True
     mutates: bool = False
     """A mutating plugin runs before preparation and validation. Other plugins see the object as it will be stored."""
@@ -56,19 +56,20 @@ class Plugin(msgspec.Struct, frozen=True):
     """Whether an ``outside`` plugin has to call its service for this write. If no such plugin has to, the write stays
     in the queue; if one has to, the other ``outside`` plugins run too."""
     again: Callable[[Write], bool] | None = None
-    """Whether a mutating plugin that asks ``outside`` runs a second time, after the built-in plugins have seen what was
-    changed outside. None: never."""
+    """Says whether a mutating ``outside`` plugin runs a second time, after the built-in plugins have seen the changes
+    of the external services. None means never."""
     concerns_alike: Handles = lambda operation, resource, subresource: False
     """Whether ``concerns`` depends, for such requests, on nothing but the new object and mirrored objects. Then
     ``writes.cache`` may be used for the writes that stay in the queue."""
     versions: Callable[[Write], Iterable[Resource]] | None = None
-    """The resources by which a validating plugin knows the objects, which may be of other versions than requested."""
+    """Returns the resources that a validating plugin's rules match. Their versions may differ from the requested
+    one."""
     side_effects: bool = False
     """Whether the plugin has side effects. A dry run skips such a plugin."""
     of_nodes: bool = False
     """The plugin runs only for kubelets that connect over HTTPS."""
     repeatable: bool = False
-    """Its outcome depends on nothing but the request and mirrored objects: ``writes.cache`` may use it again."""
+    """Whether the result depends only on the request and on mirrored objects, so that ``writes.cache`` may reuse it."""
 
 
 def built_in(mirror: Mirror, storage: Storage, config: ServerConfig, authorizer: Authorizer) -> tuple[Plugin, ...]:

@@ -30,7 +30,7 @@ def set_priority(mirror: Mirror, write: Write) -> None:
 
 
 def _keep(spec: Object, old: Object) -> None:
-    """An update that leaves out what this plugin set on creation does not remove it."""
+    """Restore the fields that this plugin set on creation, if an update omits them."""
     for field in ("priority", "preemptionPolicy"):
         if spec.get(field) is None and old.get(field) is not None:
             spec[field] = old[field]

@@ -1,7 +1,7 @@
 """ResourceQuota: the writes of a turn are charged to the quotas of their namespaces before they are committed.
 
 All writes of one namespace are charged with one conditional update of each quota's status, so that two requests cannot
-both take the last place. The quota controller recounts, and so gives back what a failed write was charged.
+both use the last of a quota. The quota controller recounts, and so gives back what a failed write was charged.
 """
 
 from __future__ import annotations

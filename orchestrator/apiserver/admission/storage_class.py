@@ -25,8 +25,8 @@ def set_storage_class(mirror: Mirror, write: Write) -> None:
 
 
 def newest_default(classes: Iterable[Object], marks: tuple[str, ...]) -> str:
-    """The name of the newest class with one of the annotations ``marks``, "" for none. Of classes of the same second
-    it is the first by name."""
+    """The name of the newest class with one of the annotations ``marks``, "" for none. Among classes created in the
+    same second, the first by name wins."""
     defaults = [
         (-parse_time(metadata["creationTimestamp"]), metadata["name"])
         for metadata in (one["metadata"] for one in classes)

@@ -21,7 +21,8 @@ CHECKER = Identity("system:kube-aggregator", ("system:masters",))
 
 
 class Checked(NamedTuple):
-    """``reason`` and ``message``: those of the condition ``Available``."""
+    """The result of an availability check. ``reason`` and ``message`` go into the APIService's condition
+    ``Available``."""
 
     available: bool
     reason: str

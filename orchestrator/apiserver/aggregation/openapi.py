@@ -21,11 +21,11 @@ from orchestrator.client.protocol import Target
 
 PATH = "/openapi/v2"
 KEPT_SECONDS = 60.0
-"""How old the description of a server may be."""
+"""How long the OpenAPI document of an aggregated API server is cached."""
 
 
 class Descriptions:
-    """One per ``HttpDoor``, whose ``context`` this is. ``api`` finds the servers."""
+    """Fetches and merges the OpenAPI documents of aggregated APIs for one ``HttpDoor``. ``api`` finds their servers."""
 
     def __init__(self, context: Context, api: Ref[Any], proxy: FrontProxy | None) -> None:
         self._context = context
@@ -34,7 +34,7 @@ class Descriptions:
         self._held: dict[tuple[str, str], tuple[float, bytes]] = {}
         """The last description of each API, and when it was read."""
         self._made: dict[bool, tuple[tuple[str, Sequence[bytes]], Document]] = {}
-        """The last document in JSON and in protobuf, with what it was made of."""
+        """The last merged document, in JSON and in protobuf, with the inputs from which it was merged."""
 
     async def merged(self, own: Document, accept: str, apis: Collection[AggregatedApi]) -> Document:
         """``own``, this server's document in JSON, with the paths and types of ``apis``."""
@@ -68,7 +68,7 @@ class Descriptions:
 
 
 def _merged(own: bytes, roots: Sequence[str], others: Sequence[bytes], protobuf: bool) -> Document:
-    """Types that both describe, such as ObjectMeta, are this server's."""
+    """Merge ``others`` into this server's document. If both define a type, such as ObjectMeta, this server's wins."""
     whole = orjson.loads(own)
     for root, text in zip(roots, others, strict=True):
         described = _read(text)

@@ -1,6 +1,6 @@
 """The aggregated APIs of an ``ApiServer``: which there are, whether they are available, where their requests go.
 
-Each has a task that asks its server for the resources, in short intervals until it answers. The task updates the
+Each API has a task that asks its server for the resources, in short intervals until it answers. The task updates the
 APIService's condition ``Available`` when the result changes.
 """
 

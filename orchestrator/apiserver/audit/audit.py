@@ -28,7 +28,8 @@ REASON = "authorization.k8s.io/reason"
 
 
 class Audit:
-    """One per server. ``context`` is that of its actor, ``outbound`` reaches the webhook."""
+    """The audit logging of one server. ``context`` belongs to the server's actor; ``outbound`` calls the audit
+    webhook."""
 
     def __init__(
         self,
@@ -58,7 +59,8 @@ class Audit:
     # Requests to the server
 
     def begin(self, batches: Sequence[Batch], origin: Origin | None) -> list[Record | None]:
-        """The record of each request, None for those that no rule wants. ``origin``: where an HTTPS request is from."""
+        """Start an audit record for each request; None where the policy records nothing. ``origin`` is the source of an
+        HTTPS request."""
         return [self._begin(batch.identity, request, origin) for batch in batches for request in batch.requests]
 
     def _begin(self, who: Identity, request: Request, origin: Origin | None) -> Record | None:
@@ -104,8 +106,8 @@ class Audit:
     # Requests that the HTTPS front end answers
 
     def report(self, message: Report) -> None:
-        """Record a stage of an HTTPS request that did not reach this server: for a path, for a stream, or one that was
-        refused before."""
+        """Record a stage of an HTTPS request that did not reach this server: a request for a non-resource path or a
+        stream, or one that the front end refused."""
         target = message.target
         asked = attributes_of_target(message.verb, target) if target else Attributes(message.verb, path=message.path)
         who = message.identity

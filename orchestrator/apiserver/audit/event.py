@@ -33,7 +33,7 @@ class Record(msgspec.Struct, eq=False):
 
 
 class Outcome(msgspec.Struct, frozen=True):
-    """What the caller got. ``kind`` and ``api_version`` are those of the items of a list."""
+    """The response that the caller received. For a list, ``kind`` and ``api_version`` describe its items."""
 
     code: int
     status: Object | None = None
@@ -43,7 +43,7 @@ class Outcome(msgspec.Struct, frozen=True):
 
 
 def line(record: Record, stage: str, now: float, outcome: Outcome | None = None) -> Line:
-    """The event of one stage. It is encoded when the line is written: large bodies take a while."""
+    """The audit event of one stage. Encoding is deferred until the line is written, because large bodies are slow."""
     return partial(_encoded, record, dict(record.annotations), stage, now, outcome)
 
 

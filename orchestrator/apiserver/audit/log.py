@@ -26,7 +26,7 @@ MEGABYTE = 1024 * 1024
 SUFFIX = "%Y-%m-%dT%H-%M-%S.%f"
 
 Line = Callable[[], bytes]
-"""Makes the text of one event, in the thread."""
+"""A function that encodes one event. The writer thread calls it."""
 
 log = Log(name="orchestrator.audit")
 
@@ -82,7 +82,7 @@ class Complaint:
 
 
 class File:
-    """A file that begins anew when it is full. The old one is kept beside it, with the time in its name."""
+    """A log file that is rotated when it is full. The old file stays beside it, with a timestamp in its name."""
 
     def __init__(self, settings: LogSettings, clock: Callable[[], float]) -> None:
         self._settings = settings
@@ -105,7 +105,7 @@ class File:
             self._path.parent.mkdir(parents=True, exist_ok=True)
             self._stream = _private(self._path)
             self._size = self._stream.tell()
-            if limit and self._size and self._size + len(line) > limit:  # it was full when the last daemon ended
+            if limit and self._size and self._size + len(line) > limit:  # a previous daemon left the file full
                 self.write(line)
                 return
         self._stream.write(line)
@@ -149,5 +149,5 @@ class File:
 
 
 def _private(path: Path) -> IO[bytes]:
-    """Opened to append. The log may hold Secrets: only its owner reads it."""
+    """Open the file for appending, readable only by its owner, because the log may contain Secrets."""
     return os.fdopen(os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600), "ab", buffering=0)

@@ -98,7 +98,7 @@ class Policy(msgspec.Struct, frozen=True, rename="camel"):
     omit_managed_fields: bool = False
 
     def decide(self, who: Identity | None, asked: Attributes) -> Recorded:
-        """``who`` None: the caller is not authenticated."""
+        """What to record of a request. ``who`` is None if the caller is not authenticated."""
         for rule in self.rules:
             if rule.matches(who, asked):
                 omits = self.omit_managed_fields if rule.omit_managed_fields is None else rule.omit_managed_fields

@@ -10,7 +10,7 @@ from orchestrator.apiserver.service import Service
 
 @dataclass(frozen=True, slots=True)
 class LogSettings:
-    """``path`` "-" is the standard output. 0 is no limit."""
+    """The settings of the log file. ``path`` "-" means standard output. A limit of 0 means no limit."""
 
     path: str
     max_megabytes: int = 100
@@ -32,7 +32,7 @@ class WebhookSettings:
     max_size: int = 400
     """The number of events in a batch."""
     max_wait_seconds: float = 30.0
-    """How long an event waits for others."""
+    """How long an event waits for its batch to fill."""
     first_backoff_seconds: float = 10.0
     """The pause before a failed batch is sent again."""
 

@@ -1,4 +1,4 @@
-"""Sends events to a service outside, as lists of ``audit.k8s.io/v1``. No request waits for it."""
+"""Sends audit events to an external service, as ``audit.k8s.io/v1`` lists. API requests never wait for the service."""
 
 from __future__ import annotations
 
@@ -79,12 +79,12 @@ class AuditWebhook:
                     break
 
     async def _send(self, body: bytes, events: int) -> None:
-        """Raises nothing: after some tries the events are dropped."""
+        """Send one request body, with backoff. After ``TRIES`` failures its events are dropped; no error is raised."""
         pause = self._settings.first_backoff_seconds
         for attempt in range(1, TRIES + 1):
             self._sending = asyncio.ensure_future(self._post(body, events, TIMEOUT_SECONDS))
             try:
-                await asyncio.shield(self._sending)  # ``close`` waits for it, so that nothing arrives twice
+                await asyncio.shield(self._sending)  # ``close`` awaits this call, so that no event is sent twice
                 return
             except CallError as error:
                 if attempt == TRIES:
@@ -100,7 +100,7 @@ class AuditWebhook:
         del self._batch[:events]
 
     async def _bodies(self) -> AsyncIterator[tuple[bytes, int]]:
-        """Requests with the next events of the batch, until it is empty. A thread encodes them: some are large."""
+        """Yields request bodies until the batch is empty. A thread encodes them, because some events are large."""
         while self._batch:
             yield await asyncio.to_thread(_body, tuple(self._batch))
 

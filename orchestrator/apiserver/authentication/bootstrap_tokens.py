@@ -27,7 +27,7 @@ class BootstrapTokens:
         self._clock = clock
 
     async def identity(self, token: str) -> Identity | None:
-        """The node that bootstraps; None: this is no bootstrap token. Raises ``Unauthenticated``."""
+        """The identity of a bootstrap token; None if the token is of another kind. Raises ``Unauthenticated``."""
         found = _token(token)
         if found is None:
             return None

@@ -96,7 +96,7 @@ class ClaimMapper:
 
 
 def _listed(what: str, found: Any) -> list[str]:
-    """A string counts as a list of one; nothing, and an empty string, as an empty list."""
+    """A claim's value as a list. A string becomes a list of one; None and "" become an empty list."""
     if not found:
         return []
     values = [found] if isinstance(found, str) else found

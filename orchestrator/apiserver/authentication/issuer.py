@@ -38,7 +38,7 @@ class JwtIssuer:
         return ClaimMapper(self._jwt)
 
     async def identity(self, token: str) -> Identity | None:
-        """None: somebody else issued the token. Raises ``Unauthenticated``."""
+        """The user of a token; None if the token has another issuer. Raises ``Unauthenticated``."""
         import jwt
 
         try:
@@ -64,7 +64,7 @@ class JwtIssuer:
         if not any(audience in named for audience in self._issuer.audiences):
             raise Unauthenticated(f"oidc: verify token: expected audience in {list(self._issuer.audiences)} got {held}")
         now, end, begin = self._clock.time(), claims.get("exp"), claims.get("nbf", 0)
-        if not isinstance(end, int | float) or not now < end:  # NaN is no time either
+        if not isinstance(end, int | float) or not now < end:  # ``not <`` also rejects NaN
             raise Unauthenticated("oidc: verify token: token is expired")
         if isinstance(begin, int | float) and now + LEEWAY_SECONDS < begin:
             raise Unauthenticated("oidc: verify token: current time is before the nbf (not before) time")

@@ -34,7 +34,7 @@ class Status(msgspec.Struct, frozen=True):
 
 
 class TokenWebhook:
-    """``ttl_seconds``: how long an answer is good for. Errors are not kept."""
+    """Authenticates tokens by a webhook. Its answers are cached for ``ttl_seconds``; errors are not cached."""
 
     def __init__(self, service: Service, ttl_seconds: float, outbound: Outbound, clock: Clock) -> None:
         self._service = service
@@ -44,7 +44,7 @@ class TokenWebhook:
         self._answers: OrderedDict[bytes, tuple[float, Status]] = OrderedDict()
 
     async def identity(self, token: str) -> Identity | None:
-        """None: the service does not know the token. Raises ``Unauthenticated``."""
+        """The user of a token; None if the service does not know the token. Raises ``Unauthenticated``."""
         key, now = hashlib.sha256(token.encode()).digest(), self._clock.monotonic()
         until, status = self._answers.get(key, (0.0, Status()))
         if until <= now:

@@ -31,7 +31,7 @@ class Chain:
 
     @property
     def asks(self) -> bool:
-        """Whether an answer may come from outside."""
+        """Whether the chain contains a webhook authorizer."""
         return any(isinstance(step, WebhookAuthorizer) for step in self._steps)
 
     def decide(self, who: Identity, asked: Attributes) -> Opinion:

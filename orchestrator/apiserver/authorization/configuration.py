@@ -66,7 +66,7 @@ class AuthorizationConfiguration(Part, frozen=True):
 
 
 class Asked(msgspec.Struct, frozen=True):
-    """A webhook, ready to be asked."""
+    """The validated settings of one webhook authorizer."""
 
     service: Service
     conditions: tuple[Program, ...]
@@ -103,7 +103,7 @@ def asked(webhook: Webhook) -> Asked:
 
 
 def compiled(text: str) -> Program:
-    """A condition sees the spec of the review as ``request``. Raises ``CelError``."""
+    """Compile a match condition, which sees the spec of the SubjectAccessReview as ``request``. Raises ``CelError``."""
     return compile_dynamic(text, "request")
 
 

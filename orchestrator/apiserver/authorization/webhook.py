@@ -26,7 +26,7 @@ log = Log(name="orchestrator.authorization")
 
 
 class Opinion(NamedTuple):
-    """``allowed`` None: the webhook leaves the decision to the next authorizer."""
+    """An authorizer's decision. If ``allowed`` is None, the next authorizer decides."""
 
     allowed: bool | None
     reason: str = ""

@@ -61,7 +61,8 @@ SCHEMAS: tuple[tuple[str, str, int, str, Subjects, tuple[Object, ...]], ...] = (
     ("global-default", "global-default", 9900, "ByUser", EVERYBODY, (EVERYTHING, EVERY_PATH)),
     ("catch-all", "catch-all", 10000, "ByUser", EVERYBODY, (EVERYTHING, EVERY_PATH)),
 )
-"""Name, priority level, matching precedence, what tells flows apart, subjects, and the rules for all of them."""
+"""The default FlowSchemas: name, priority level, matching precedence, distinguisher method, subjects, and the rules for
+these subjects."""
 
 
 OBSOLETE = ("endpoint-controller", "workload-leader-election")

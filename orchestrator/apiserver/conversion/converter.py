@@ -26,9 +26,11 @@ TIMEOUT_SECONDS = 30
 MAX_OBJECTS = 500
 """Objects in one review. Longer lists are converted by several."""
 MAX_REVIEW_BYTES = 4 * 1024 * 1024
-"""JSON of the objects in one review, but for a single larger object. The client refuses answers of 16 MiB."""
+"""The maximum JSON size of the objects in one review; a larger object is sent alone. The client refuses answers of 16
+MiB."""
 MAX_KEPT_BYTES = 32 * 1024 * 1024
-"""Converted objects kept, so that watches and repeated reads ask once for each revision. The oldest go first."""
+"""The size limit of the cache of converted objects, which saves watches and repeated reads from converting a revision
+twice. The oldest entries are evicted first."""
 
 
 class Converter:
@@ -39,7 +41,7 @@ class Converter:
         self._kinds = kinds
         self._random = source
         self._kept: dict[tuple[str, int, str], Encoded] = {}
-        """By key, revision and apiVersion. Valid for one generation of the definitions."""
+        """The converted objects by key, revision and apiVersion. The cache is cleared when a definition changes."""
         self._kept_bytes = 0
         self._generation = kinds.generation
 
@@ -60,7 +62,7 @@ class Converter:
         return made
 
     async def _asked(self, resource: CustomResource, objects: Sequence[Object], texts: Sequence[bytes]) -> list[Object]:
-        """``texts`` are the objects as JSON."""
+        """Convert ``objects`` with one call of the webhook. ``texts`` are the same objects as JSON."""
         webhook = resource.webhook
         assert webhook is not None
         uid = new_uid(self._random)
@@ -117,7 +119,8 @@ class Converter:
         ]
 
     def _keeping(self) -> dict[tuple[str, int, str], Encoded]:
-        """The kept objects; none after a definition changed, since that may have changed the webhook."""
+        """The cache of converted objects. It is cleared after a definition changed, since the webhook may have
+        changed."""
         if self._generation != self._kinds.generation:
             self._generation = self._kinds.generation
             self._kept.clear()
@@ -159,7 +162,7 @@ def _address(webhook: ConversionWebhook) -> Address:
 
 
 def failed(obj: Object, reason: str) -> errors.StatusError:
-    """Upstream gives this error no reason of its own."""
+    """The error for a failed conversion. As upstream, its Status has no ``reason``."""
     error = errors.status(500, "", f"conversion webhook for {title(obj['apiVersion'], obj['kind'])} {reason}")
     del error.status["reason"]
     return error

@@ -26,7 +26,7 @@ _CHECKS: Mapping[str, tuple[Callable[[Mapping[str, str], Path], list[FieldError]
 
 
 class ConversionFailed(Exception):
-    """The webhook gave no valid answer. ``reason`` goes on after "conversion webhook for KIND "."""
+    """The webhook gave no valid answer. In the error message, ``reason`` follows "conversion webhook for KIND "."""
 
     def __init__(self, reason: str) -> None:
         super().__init__(reason)

@@ -1,6 +1,6 @@
-"""The objects of a write in the versions by which admission webhooks and policies know them (``matchPolicy``).
+"""The objects of a write in the versions that admission webhooks and policies match (``matchPolicy``).
 
-Only where a webhook converts the kind: it is asked before the plugins look at the objects.
+This applies only to kinds with a conversion webhook, which is called before the plugins look at the objects.
 """
 
 from __future__ import annotations

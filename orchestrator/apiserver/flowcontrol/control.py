@@ -1,6 +1,6 @@
-"""Leads the requests of callers over HTTPS through the priority levels.
+"""Applies API Priority and Fairness to HTTPS requests.
 
-The objects are watched from the first such request on.
+The first such request starts the watches of FlowSchemas and PriorityLevelConfigurations.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class Ticket:
         return None if self.schema is None or self.level is None else (self.schema.uid, self.level.uid)
 
     def take_nowait(self) -> bool:
-        """Whether a seat was free."""
+        """Take a seat if one is free, and return whether it was taken."""
         if self.level is None:
             return True
         self._held = self._control.levels.take_nowait(self.level)
@@ -76,7 +76,7 @@ class FlowControl:
         self._choices: dict[tuple[Any, ...], Schema | None] = {}
 
     async def start(self) -> None:
-        """Follow the objects. Later calls return at once."""
+        """Start to watch FlowSchemas and PriorityLevelConfigurations. Later calls return at once."""
         async with self._starting:
             if not self.ready:
                 for plural in (SCHEMAS, LEVELS):

@@ -19,7 +19,7 @@ from orchestrator.apimachinery.encoded import Object
 WAIT_SECONDS = 15.0
 """How long a request waits for a seat: a quarter of its timeout, as in Kubernetes."""
 Turn = asyncio.Future["Level"]
-"""Completed with the level whose seat the request gets."""
+"""The future of a queued request. Its result is the level whose seat the request gets."""
 
 
 class Queue:
@@ -54,7 +54,8 @@ class Level:
         self.dispatched = 0
         self.rejected = 0
         self.served = 0.0
-        """The ``served`` of the queue that was served last: an idle queue saves up no turns."""
+        """The ``served`` count of the queue that was served last. An idle queue restarts from it, and so gains no
+        advantage from having been idle."""
 
     def configure(self, obj: Object, total: int, shares: int) -> None:
         """Apply a PriorityLevelConfiguration. ``shares`` is the sum of all levels' shares of the ``total`` seats."""
@@ -104,7 +105,7 @@ class Level:
         return True
 
     def next(self) -> Turn | None:
-        """Take the request out of its queue that is to run next."""
+        """Dequeue the request that runs next."""
         while self.waiting:
             queue = min((queue for queue in self.queues if queue.waiting), key=lambda one: one.served)
             turn = queue.waiting.popleft()
@@ -210,7 +211,7 @@ def _shares(obj: Object) -> int:
 
 
 def dealt(flow: str, queues: int, hand: int) -> list[int]:
-    """``hand`` different numbers below ``queues``, always the same for a flow."""
+    """The queues of a flow (shuffle sharding): ``hand`` distinct numbers below ``queues``, the same at every call."""
     rest = int.from_bytes(hashlib.blake2b(flow.encode(), digest_size=16).digest(), "big")
     deck = list(range(queues))
     chosen = []

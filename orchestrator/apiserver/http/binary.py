@@ -1,4 +1,5 @@
-"""Answers in protobuf, for clients that accept nothing else. Others get JSON, which is cached and faster to write."""
+"""Encodes responses in protobuf, for clients that accept nothing else. Other clients get JSON, which is cached and
+faster."""
 
 from __future__ import annotations
 
@@ -35,7 +36,7 @@ def frame(line: bytes) -> bytes:
 
 
 class Frames:
-    """Has the ``write`` of a response, and converts lines of JSON to frames."""
+    """Wraps a streaming response: ``write`` takes lines of JSON and sends them as protobuf frames."""
 
     def __init__(self, stream: web.StreamResponse) -> None:
         self._stream = stream

@@ -31,7 +31,11 @@ def patch_type(content_type: str) -> PatchType:
 
 
 class Body(NamedTuple):
-    """A body as MessagePack, with its strict errors (``jsontext.Parsed``) and their order (``jsontext.order``)."""
+    """A request body as MessagePack.
+
+    ``problems`` has the duplicate-field errors for ``fieldValidation``. ``order`` lists all possible duplicate-field
+    and unknown-field errors in the order of the text, so that they can be reported in Go's order (``jsontext.order``).
+    """
 
     encoded: bytes
     problems: tuple[str, ...] = ()

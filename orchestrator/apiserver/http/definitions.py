@@ -15,7 +15,7 @@ from orchestrator.apiserver.http.streams import OpenStreams
 from orchestrator.client.protocol import Target
 
 FOLLOW_SECONDS = 0.1
-"""The least time between two changes of definitions that end watches."""
+"""The minimum time between two requests for changed CustomResourceDefinitions while custom kinds are watched."""
 LINGER_SECONDS = 1.0
 """How long the watches of a custom kind outlive its definition."""
 
@@ -30,7 +30,7 @@ class Definitions:
         """Whether ``_follow_changes`` runs."""
         self.catalog = Catalog(schema())
         self.apis: dict[tuple[str, str], AggregatedApi] = {}
-        """The APIs of other servers by group and version, as current as the catalog."""
+        """The aggregated APIs by group and version. They are updated together with the catalog."""
         self.streams = OpenStreams(self._watched)
         """The requests that are open. Watches of a custom kind end when its definition changes."""
 

@@ -244,7 +244,8 @@ class HttpDoor(Actor):
         if moment is not None:
             asked = at_revision(asked, moment.revision)
         visit, entry = CURRENT.get(), None
-        if verb is Verb.LIST and visit is None and not view.media.as_kind:  # An audit log may record the items.
+        # The list cache is bypassed when auditing, because the audit log may record the items.
+        if verb is Verb.LIST and visit is None and not view.media.as_kind:
             entry = self._lists.entry(asked, resource)
             asked = asked if entry is None else entry.conditional(asked)
         message = ApiRequest(who, asked) if visit is None else visit.message(who, asked)

@@ -16,14 +16,15 @@ MAX_BYTES = 8 * 1024 * 1024
 """Maximum size of the cached JSON. A full cache drops its older half."""
 
 MAX_RESTS = 512
-"""Cached JSON of object parts other than metadata and status, about 2 KB each."""
+"""The maximum number of cached texts of the fields other than metadata and status, about 2 KB each."""
 
 MAX_METADATA = 3072
-"""Cached JSON of metadata, about 2 KB each. A pod that is bound or removed has the metadata of the event before."""
+"""The maximum number of cached metadata texts, about 2 KB each. The watch event for a pod's binding or removal repeats
+the metadata of the previous event."""
 MAX_ENTRIES = 2048
-"""Cached JSON of ``managedFields`` entries, about 1 KB each. Those of a kubelet are different for each pod."""
+"""The maximum number of cached ``managedFields`` entries, about 1 KB each. A kubelet's entry differs for each pod."""
 MAX_STATUSES = 2048
-"""Cached JSON of statuses, below 1 KB each. The removal of an object repeats its last status."""
+"""The maximum number of cached statuses, below 1 KB each. The event for a removal repeats the object's last status."""
 EMPTY_BYTES = 2
 """The length of ``{}``."""
 
@@ -37,12 +38,13 @@ GO_ESCAPES = (
     ("\u2028".encode(), b"\\u2028"),
     ("\u2029".encode(), b"\\u2029"),
 )
-"""Characters that occur only within the strings of a JSON text."""
+"""The characters that Go's JSON encoder escapes. They occur only within strings, so a plain replacement is safe."""
 
 Key = tuple[int, str, bytes, bytes, bytes]
 """Revision, served API version, and the encoded parts of the object.
 
-One revision has several contents: the answer of a dry run, and a custom object read with a new schema.
+The parts are in the key because the revision does not identify the content of a dry run's answer, or of a custom object
+read with a new schema.
 """
 
 

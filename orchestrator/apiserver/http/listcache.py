@@ -1,7 +1,8 @@
 """Keeps the JSON of long lists that clients ask for again, as pollers do, or many informers after a restart.
 
-It works like a conditional request in HTTP. Each request is still authorized and reads the store, but names the stamp
-of the kept list. While the objects have that stamp, they are not copied from the store to the front end.
+It works like a conditional request in HTTP. Each request is still authorized and reads the store, but sends the stamp
+of the cached list: its number of objects and their highest revision. While the objects have that stamp, they are not
+copied from the store to the front end.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from orchestrator.api.schema import Resource
 from orchestrator.client.protocol import Options, Request, Target
 
 MIN_BYTES = 64 * 1024
-"""Shorter lists are as cheap to read again."""
+"""Shorter lists are not cached, because reading them again costs no more."""
 MAX_BYTES = 16 * 1024 * 1024
 """The maximum total size of the cached lists. The least recently used lists are dropped first."""
 
@@ -35,7 +36,8 @@ class ListCache:
         self._bytes = 0
 
     def entry(self, asked: Request, resource: Resource) -> Entry | None:
-        """None for a list of the past, and for custom objects, which read differently when their definition changes."""
+        """The cache entry for a list request. None for a list at an earlier revision, and for custom objects, whose
+        JSON changes with their definition."""
         if asked.options.at or isinstance(resource, CustomResource):
             return None
         key = asked.target, asked.options
@@ -73,7 +75,7 @@ class Entry(NamedTuple):
         return msgspec.structs.replace(asked, options=msgspec.structs.replace(asked.options, unless=self.kept.stamp))
 
     def items(self, stamp: tuple[int, int] | None) -> bytes | None:
-        """The kept items if a response with ``stamp`` confirms them."""
+        """The cached items if their stamp equals ``stamp``, else None."""
         return self.kept.items if self.kept is not None and self.kept.stamp == stamp else None
 
     def keep(self, stamp: tuple[int, int] | None, items: bytes) -> None:

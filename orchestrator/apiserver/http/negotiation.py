@@ -80,6 +80,6 @@ def _is_served(clause: MediaType, views: bool) -> bool:
     if not clause.as_kind:
         return True
     if clause.type == PROTOBUF and clause.as_kind == "Table":
-        return False  # it has no protobuf message
+        return False  # a Table has no protobuf message
     wanted = (clause.parameters.get("g", ""), clause.parameters.get("v", ""))
     return views and wanted in VIEWS.get(clause.as_kind, ())

@@ -1,7 +1,7 @@
 """``GET /podium/v1/at/MOMENT/...``: the Kubernetes API as it was at an earlier moment, read-only.
 
 What follows the moment is a path of the API, with its query. So ``kubectl --server https://HOST:PORT/podium/v1/at/10m``
-works too. Without it, the answer says which revision and time the moment is.
+works too. Without such a path, the response gives the revision and time of the moment.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class Door(Protocol):
 
 
 async def serve_past(door: Door, api: Ref[Any], request: web.BaseRequest, who: Identity) -> web.StreamResponse:
-    """The rights are those that the user has now."""
+    """Serve a read at an earlier moment. It is authorized by the user's current permissions."""
     text, _, rest = request.path.removeprefix(AT).partition("/")
     if request.method not in ("GET", "HEAD"):
         raise errors.method_not_served()

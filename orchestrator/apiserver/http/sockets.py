@@ -50,7 +50,7 @@ class Chunks:
 
 
 async def send_lines(request: web.BaseRequest, run: Callable[[Stream], Awaitable[None]]) -> web.WebSocketResponse:
-    """A watch. Like Kubernetes it accepts whatever subprotocol the client offers: browsers require an answer."""
+    """Serve a watch. Like Kubernetes, accept any subprotocol that the client offers: browsers require an answer."""
     return await _send(request, offered(request.headers)[:1], lambda socket: run(Lines(socket)))
 
 

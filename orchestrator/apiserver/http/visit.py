@@ -48,9 +48,9 @@ class Visit:
         self.code = 0
         """The status code that was sent to the client; 0 before the response begins."""
         self.received = False
-        """Whether the first event is written."""
+        """Whether the request's first audit event has been written."""
         self.recorded = False
-        """Whether the server writes the last event."""
+        """Whether the API server's actor, not the door, writes the request's last audit event."""
 
     def tell(self, api: Ref[Any], stage: str, code: int = 0, status: Object | None = None) -> None:
         path = "" if self.target is not None else self.path
@@ -68,7 +68,7 @@ class Visit:
         return ApiRequest(who, asked, origin=self.origin)
 
     def start(self, api: Ref[Any], code: int) -> None:
-        """A stream to the caller begins."""
+        """Record that a streaming response to the caller begins."""
         self.code = code
         self.tell(api, STARTED, code)
 
@@ -106,7 +106,7 @@ def begin(api: Ref[Any]) -> None:
 
 
 def start(api: Ref[Any], headers: Mapping[str, str]) -> None:
-    """Record that the answer to such a request begins."""
+    """Record the start of a streaming response that the API server's actor does not send itself."""
     if (visit := CURRENT.get()) is not None:
         visit.start(api, 101 if upgrade_of(headers) else OK)
 
@@ -121,7 +121,8 @@ def resource_verb(method: str, *, named: bool, watches: bool) -> str:
 
 
 def source_addresses(request: web.BaseRequest) -> tuple[str, ...]:
-    """The addresses that proxies name, and that of the connection. All but the last are what the client says."""
+    """The addresses in the proxy headers, then the peer address of the connection. The client can forge all but the
+    last."""
     headers = request.headers
     named = [part.strip() for part in headers.get("X-Forwarded-For", "").split(",")]
     if (real := headers.get("X-Real-Ip", "").strip()) not in named:

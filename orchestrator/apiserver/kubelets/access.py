@@ -23,7 +23,7 @@ SUBRESOURCES = {
     "metrics": ("metrics",),
     "logs": ("log",),
 }
-"""By the first part of the path. Permission for one of them is enough."""
+"""The Node subresources to authorize, by the first segment of the path. Permission for one of them is enough."""
 
 
 async def refusal(client: Client, node: str, request: web.BaseRequest) -> web.Response | None:

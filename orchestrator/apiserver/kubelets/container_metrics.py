@@ -21,7 +21,7 @@ KINDS = (
     ("ephemeralContainers", "ephemeralContainerStatuses"),
 )
 QUOTA_PERIOD = 100_000.0
-"""Microseconds in which a container may use its CPU limit."""
+"""The CFS period in microseconds, to which a container's CPU quota refers."""
 
 
 class _Found(NamedTuple):
@@ -114,7 +114,7 @@ NETWORK: tuple[tuple[str, Callable[[Traffic], float]], ...] = (
 
 
 def _networks(usage: NodeUsage) -> Iterator[Family]:
-    """The containers of a pod share its network, so these metrics have no container."""
+    """The network metrics of pods. They name no container, because the containers of a pod share its network."""
     names = ("id", "interface", "namespace", "pod")
     each = [
         ((f"/kubepods/pod{pod.uid}", one.interface, pod.namespace, pod.name), one)
@@ -127,7 +127,7 @@ def _networks(usage: NodeUsage) -> Iterator[Family]:
 
 
 def _limits(found: Sequence[_Found]) -> Iterator[Family]:
-    """A container without a memory limit has 0, one without a CPU limit no quota."""
+    """The metrics for resource limits. A missing memory limit is reported as 0; a missing CPU limit has no sample."""
     cpu = [(one.labels, Quantity.parse(one.limits["cpu"]).nanos / NANO) for one in found if "cpu" in one.limits]
     memory = [(one.labels, float(Quantity.parse(one.limits.get("memory", "0")).value())) for one in found]
     quota = [(labels, cores * QUOTA_PERIOD) for labels, cores in cpu]

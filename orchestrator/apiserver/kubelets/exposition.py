@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 NANO = 1e9
 INODES = "container_fs_inodes_total"
-"""A gauge, in spite of its name."""
+"""This metric is a gauge, although its name ends with ``_total``."""
 
 Row = tuple[Sequence[str], float]
 
@@ -23,7 +23,7 @@ class Family(NamedTuple):
 
 
 def expose(families: Iterable[Family]) -> bytes:
-    """The name of a counter ends with ``_total``. Families without samples are left out."""
+    """Encode the metrics. A name that ends with ``_total`` denotes a counter. Families without samples are left out."""
     from prometheus_client import generate_latest  # deferred: the import takes 25 ms
 
     return generate_latest(_Collected(families))

@@ -50,7 +50,7 @@ SPACE: tuple[tuple[str, str, Callable[[Disk], int]], ...] = (
 
 
 def _volumes(usage: NodeUsage) -> Iterator[Family]:
-    """Pods that share a claim share its figures."""
+    """The usage metrics of volumes, by claim. Pods that share a claim share its samples."""
     disks = {(one.namespace, one.claim): one.disk for one in usage.volumes}
     for name, text, value in SPACE:
         rows = [(labels, float(value(disk))) for labels, disk in disks.items()]

@@ -30,7 +30,7 @@ MAX_LINE_BYTES = 1024 * 1024
 
 
 class _Called(Tell):
-    """The first client waits at the socket."""
+    """A message that says that the first client has connected to the listening socket."""
 
 
 class KubeletPort(Actor):

@@ -25,11 +25,11 @@ from orchestrator.client.node_frames import (
 )
 
 BEGIN_SECONDS = 10.0
-"""How long a caller may take to say what it wants."""
+"""How long the caller may take to send the first message, which describes the session."""
 CODES = {404: "not-found", 400: "not-running"}
 """The kubelet's error code for each HTTP status of a refusal; ``failed`` for others."""
 MAX_MESSAGE_BYTES = max(MAX_FRAME_BYTES, 1024 * 1024)
-"""A command of an exec may be long."""
+"""The size limit of a WebSocket message. It is large because the command of an exec may be long."""
 
 
 async def serve_session(actor: Actor, request: web.BaseRequest, kubelet: Ref[Any]) -> web.StreamResponse:

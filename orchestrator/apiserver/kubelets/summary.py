@@ -106,7 +106,7 @@ def _disk(disk: Disk, moment: str) -> Object:
 
 
 def _network(traffic: Sequence[Traffic], moment: str) -> Object:
-    """The first interface is the default one."""
+    """The network statistics of a pod. Its first interface is reported as the default one."""
     found = [
         {
             "name": one.interface,

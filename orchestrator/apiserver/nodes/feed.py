@@ -36,8 +36,7 @@ class Feed:
     async def prepare(self, node: str, asked: Sequence[Attributes]) -> None:
         """Bring the index up to date for these requests of ``node``.
 
-        The index follows the store with a delay, so that a negative answer is checked once more with the node's pods
-        of this moment.
+        The index lags behind the store, so the node's current pods are read before a request is refused.
         """
         if not self._ready:
             async with self._started:

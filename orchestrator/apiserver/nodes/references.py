@@ -21,7 +21,7 @@ WITHOUT_API = (
     | frozenset(("gitRepo", "hostPath", "image", "nfs", "photonPersistentDisk", "portworxVolume", "quobyte"))
     | frozenset(("vsphereVolume", *SECRET_REF))
 )
-"""Volume types that refer to no object of the API, but for a ``secretRef``."""
+"""Volume types that refer to no API object, except through a ``secretRef``."""
 
 
 def pod_references(name: str, spec: Object, status: Object) -> Iterator[Named]:

@@ -51,7 +51,7 @@ class Relations:
         self._owners: dict[str, str] = {}
         """The node of each object whose spec names it, by key."""
         self._removed: dict[str, float] = {}
-        """When nodes of other machines were deleted."""
+        """The deletion time of each deleted node that ran on another machine, by name."""
 
     def is_removed(self, node: str, since: float) -> bool:
         """Whether the node was deleted after it got its certificate, which is valid from ``since``."""
@@ -121,7 +121,7 @@ class Relations:
         spec = decode_part(rest)["spec"]
         node = spec["nodeName"]
         places: tuple[Place, ...] = ()
-        # A node creates its mirror pods itself, so that they must give it access to nothing.
+        # A node creates its own mirror pods, so their references must not grant it access.
         if MIRROR not in (decode_part(metadata).get("annotations") or {}):
             named = pod_references(name, spec, decode_part(status))
             places = tuple({(resource, namespace, other) for resource, other in named if other})

@@ -36,7 +36,7 @@ KUBELET_LABELS = frozenset(
 )
 """Labels of Kubernetes' own domains that a node may set on itself."""
 KUBELET_DOMAINS = ("kubelet.kubernetes.io", "node.kubernetes.io")
-"""The same for whole domains and their subdomains."""
+"""The label domains, with their subdomains, in which a node may set any label on itself."""
 RESTRICTED_DOMAIN = "node-restriction.kubernetes.io"
 """Labels that no node may set on itself: administrators select nodes by them."""
 CLAIM_STATUS = ("capacity", "conditions", "allocatedResources", "allocatedResourceStatuses")
@@ -241,7 +241,8 @@ class NodeRestriction:
             raise write.forbidden(f"can only create a node CSR with CN=system:node:{node}")
 
     async def _pod_certificate(self, node: str, write: Write) -> None:
-        """Every object that the request names has to exist with the uid it gives, and belong together."""
+        """Check a PodCertificateRequest: the objects that it names must exist with the given uids, and belong
+        together."""
         if write.old is not None or write.call.subresource:
             raise write.forbidden(f"unexpected operation {write.action.operation}")
         spec, namespace = (write.new or {}).get("spec") or {}, write.call.namespace
@@ -321,7 +322,8 @@ def _projected(pod: Object, kind: str) -> Iterable[Object]:
 
 
 def _same_uid(write: Write, obj: Object, uid: str | None) -> None:
-    """A conflict rather than Forbidden: the same request may be valid for the current object."""
+    """Check a uid. A mismatch raises Conflict, not Forbidden, because the request may be valid for the current
+    object."""
     metadata = obj["metadata"]
     if metadata["uid"] != uid:
         why = f"the request names {metadata['name']} with UID {quote(uid or '')}, but its UID is {metadata['uid']}"

@@ -22,7 +22,7 @@ READS = ("get", "list", "watch")
 LEASES = "kube-node-lease"
 
 Decision = str | None
-"""None: the request is allowed. A text: it is refused for this reason, which may be empty."""
+"""The node authorizer's decision: None allows the request; a string, possibly empty, is the reason for refusing it."""
 Judge = Callable[[Relations, str, Attributes], Decision]
 
 
@@ -53,7 +53,7 @@ def unrelated(node: str) -> str:
 
 
 def _read(relations: Relations, node: str, asked: Attributes) -> Decision:
-    """Secrets and ConfigMaps, which kubelets also list and watch one by one."""
+    """Decides about access to Secrets and ConfigMaps, which kubelets get, list and watch by name."""
     if asked.verb not in READS:
         return "can only read resources of this type"
     if asked.subresource:

@@ -35,7 +35,7 @@ class FilteredWatch(Actor):
                 self._watch = message.watch
                 try:
                     await self._pass(message)
-                except errors.StatusError as error:  # a conversion webhook gives no answer
+                except errors.StatusError as error:  # the conversion webhook failed
                     ended = WatchEnded(message.watch, message.tag, Refusal.STOPPED, error.message)
                     await self._subscriber.tell(ended)
                     self.context.stop()

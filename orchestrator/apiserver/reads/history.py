@@ -79,7 +79,8 @@ class Chosen:
 
     @property
     def full(self) -> bool:
-        """One more than ``limit`` is needed: an older version could still replace the last one."""
+        """Whether enough versions were found. That takes ``limit`` + 1: an older version could still replace the
+        last."""
         return len(self._found) > self._limit
 
     def take(self, versions: Sequence[Committed]) -> None:
@@ -100,7 +101,7 @@ def _meaning(version: Committed) -> object:
 
 
 async def ask_history(store: Ref[Any], recorder: Ref[Any] | None, query: Versions | Until) -> list[Committed]:
-    """The answer of the recorder; that of the store if nothing is recorded."""
+    """Ask the history recorder for the versions, or the store if there is no recorder."""
     found: list[Committed]
     if recorder is not None:
         try:

@@ -145,7 +145,7 @@ async def _limited_selected(storage: Storage, call: Call, chosen: Selection, pag
 
 
 async def list_named(storage: Storage, call: Call, chosen: Selection) -> Response:
-    """A list that selects one name reads one key, unless it covers all namespaces."""
+    """Serve a list that selects one name. It reads a single key, unless it covers all namespaces."""
     if call.resource.namespaced and not call.namespace:
         reply = await storage.range(call.prefix, fields=chosen.indexed)
         suffix = f"/{chosen.name}"

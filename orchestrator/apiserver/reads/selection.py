@@ -80,7 +80,8 @@ class Selection:
     def _fields(self, encoded: Encoded) -> dict[str, str]:
         obj = encoded.decode()
         if isinstance(self.resource, CustomResource) and self.resource.rewritten and self.resource.webhook is None:
-            obj = self.resource.read(obj)  # Versions can select different fields, and defaults can be newer.
+            # Selectable fields differ between versions, and the schema may have new defaults.
+            obj = self.resource.read(obj)
         metadata = obj["metadata"]
         found = {NAME: metadata["name"], NAMESPACE: metadata.get("namespace", "")}
         return rules_of(self.resource).fields(obj) | found

@@ -16,9 +16,9 @@ from orchestrator.store.protocol import Committed, Until
 
 MAX_CHANGES = 1_000
 MAX_SEARCHED = 20_000
-"""Changes that one request looks at. The answer then says where to go on."""
+"""The maximum number of changes that one request examines. The response then gives the revision to continue from."""
 LEFT_OUT = (resource_prefix("", "events"), resource_prefix("coordination.k8s.io", "leases"))
-"""Heartbeats and reports, which would hide everything else."""
+"""The key prefixes of Events and Leases. The timeline omits them, because they would outnumber all other changes."""
 COMPONENTS = (
     "control-plane/",
     "system:node:",
@@ -36,7 +36,7 @@ OBJECT_PARTS = 3
 async def read_timeline(
     storage: Storage, recorder: Ref[Any] | None, authorizer: Authorizer, kinds: Catalog, asked: ReadTimeline
 ) -> Timeline:
-    """A change is shown to whoever may read its object now."""
+    """Read the timeline. It includes only changes of objects that the caller may read now."""
     resources = {resource_prefix(one.group, one.plural): one for one in reversed(kinds.resources)}
     newest = (await storage.get([])).revision
     last = min(asked.before - 1, newest) if asked.before else newest
@@ -52,7 +52,7 @@ async def read_timeline(
                 continue
             group, plural, namespace, name = split_key(change.value.key)
             resource = resources.get(resource_prefix(group, plural))
-            if resource is None:  # its definition is deleted
+            if resource is None:  # the kind's CustomResourceDefinition was deleted
                 continue
             target = Target(group, resource.version, plural, namespace, name)
             if await authorizer.decide(asked.identity, attributes_of_target(Verb.GET, target)) is not None:

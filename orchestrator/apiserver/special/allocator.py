@@ -37,7 +37,7 @@ class Allocator:
 
     def __init__(self, cidr: str, first_port: int, last_port: int, source: random.Random) -> None:
         self._own = {f"IPv{network.version}": network for network in networks_of(cidr)}
-        """The network of each IP family, the default one first."""
+        """The network of each IP family in ``cidr``, the default family first."""
         self._more: dict[str, list[Network]] = {}
         """The networks of each ServiceCIDR that is ready, by its key."""
         self._ports = range(first_port, last_port + 1)
@@ -125,7 +125,8 @@ class Allocator:
             del self._taken_ports[port]
 
     def _free_address(self, network: Network) -> str:
-        """A free address, if possible of the upper band; never the first or last of the network. "": there is none."""
+        """A free address, preferably above the low addresses that are set aside for explicit IPs; "" if there is none.
+        The first and last address of the network are never used."""
         size = min(network.num_addresses, MAX_SIZE)
         low = min(max(MIN_RESERVED, size // 16), RESERVED_LOW) if size > MIN_RESERVED * 4 else 1
         last = size - 1

@@ -58,7 +58,8 @@ def _date_rule(new: Object, old: Object | None, now: str) -> None:
 
 
 def _date_slice(new: Object, old: Object | None, now: str) -> None:
-    """A taint without a time keeps the one that it had, so that a driver's updates do not postpone an eviction."""
+    """Set the missing ``timeAdded`` of a ResourceSlice's taints. An existing taint keeps its time, so that a driver's
+    updates do not postpone an eviction."""
     before = {place: taint.get("timeAdded") for place, taint in _taints(old or {})}
     for place, taint in _taints(new):
         if not taint.get("timeAdded"):

@@ -27,7 +27,8 @@ from orchestrator.client.protocol import Options, Request, Response, Target, Ver
 from orchestrator.store.protocol import Value
 
 MAX_DISRUPTED = 2000
-"""Pods in a budget's ``disruptedPods``. With more it refuses until its controller has caught up."""
+"""The maximum size of a budget's ``disruptedPods``. Beyond it, evictions are refused until the controller catches
+up."""
 
 TARGET: Object = {
     "type": "DisruptionTarget",
@@ -77,7 +78,7 @@ def _without_subresource(target: Target) -> Target:
 
 
 def _delete_evicted(write: Write, kinds: Catalog) -> None:
-    """A delete. A pod that has a grace period gets the condition that says why it ends."""
+    """Delete an evicted pod. If the pod has a grace period, it gets the condition ``DisruptionTarget``."""
     delete(write, kinds)
     change, encoded = write.change, write.result
     if change is None or change.parts is None or encoded is None:

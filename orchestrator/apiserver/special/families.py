@@ -97,7 +97,8 @@ def _matching(spec: Object, families: Sequence[str], headless: bool) -> list[Fie
 
 
 def _released(spec: Object, before: Object, families: list[str]) -> list[str]:
-    """A change to one family gives up the second address and family that the client has left in the object."""
+    """On a change to a single family, drop the second address and the second family if the client left them
+    unchanged."""
     if len(_addresses(spec)) == 2 and _addresses(spec) == before.get("clusterIPs"):
         spec["clusterIPs"] = _addresses(spec)[:1]
     return families[:1] if families == before.get("ipFamilies") else families

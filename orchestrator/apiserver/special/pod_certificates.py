@@ -60,7 +60,7 @@ def _permission_faults(authorizer: Authorizer, write: Write, obj: Object, old: O
 
 
 def _key_faults(spec: Object) -> list[FieldError]:
-    """The request has to be signed by the key that it is for."""
+    """The errors in ``stubPKCS10Request``: its key must be of a supported type, and must have signed it."""
     stub = spec.get("stubPKCS10Request")
     if not stub:
         text = "exactly one of (stubPKCS10Request) or (pkixPublicKey, proofOfPossession) must be set"
@@ -101,7 +101,7 @@ def _status(obj: Object) -> Object:
 
 
 def _status_faults(obj: Object, old: Object, now: float) -> list[FieldError]:
-    """A request is issued, denied or failed once; nothing else changes its status."""
+    """The errors in a status update. A request is issued, denied or failed once; nothing else changes its status."""
     status, before, conditions = _status(obj), _status(old), _STATUS.child("conditions")
     kinds = []
     for position, one in enumerate(status.get("conditions") or ()):
@@ -126,7 +126,8 @@ def _status_faults(obj: Object, old: Object, now: float) -> list[FieldError]:
 
 
 def _issue_faults(status: Object, spec: Object, now: float) -> list[FieldError]:
-    """The certificate has to be for the requested key, and the times of the status have to be its own."""
+    """The errors in an issued certificate. It must be for the requested key, and the times in the status must match
+    it."""
     from cryptography import x509
 
     chain = status.get("certificateChain") or ""

@@ -128,7 +128,7 @@ def _exceeds(asked: Object, given: Object, item: str) -> bool:
 
 
 def _lack(item: str, asked: str, given: str) -> str:
-    """CPU is in millicores."""
+    """The message for a resource request that exceeds the node's allocatable amount. CPU is given in millicores."""
     amounts = [Quantity.parse(one) for one in (asked, given)]
     numbers = [one.milli() if item == "cpu" else one.value() for one in amounts]
     return f"{item}, requested: {numbers[0]}, allocatable: {numbers[1]}"

@@ -50,7 +50,7 @@ def _address(allocator: Allocator, key: str, spec: Object, old: Object | None) -
             if name in old["spec"] and not spec.get(name):
                 spec[name] = old["spec"][name]
     if not all(map(_is_address, addresses_of({"spec": spec}))):
-        return []  # validation follows, and names the fault
+        return []  # validation reports the invalid address later
     first, listed = spec.get("clusterIP") or "", spec.get("clusterIPs") or []
     if listed and listed[0] != first:
         text = "first value must match `clusterIP`" if first else "must be empty when `clusterIP` is not specified"
@@ -68,7 +68,7 @@ def _take_addresses(allocator: Allocator, key: str, spec: Object, *, fresh: bool
             try:
                 named[position:] = [allocator.take_address(key, wanted, family, fresh=fresh), *named[position + 1 :]]
             except Taken as why:
-                spec["clusterIPs"] = named  # so that the addresses reserved so far are released
+                spec["clusterIPs"] = named  # lets the caller release the addresses reserved so far
                 return [invalid(SPEC.child("clusterIPs"), named, f"failed to allocate IP {wanted}: {why}")]
     spec["clusterIP"], spec["clusterIPs"] = named[0], named
     return []

@@ -1,4 +1,4 @@
-"""CertificateSigningRequests: who asks is recorded, and only those who may can approve or sign."""
+"""CertificateSigningRequests: records the requesting user, and checks the permission to approve or sign."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def may_use_signer(authorizer: Authorizer, who: Identity, verb: str, signer: str
 
 
 def check_trust_bundle(authorizer: Authorizer, write: Write) -> None:
-    """Who publishes a bundle in the name of a signer needs the permission to ``attest``. Raises Forbidden."""
+    """Check that a user who publishes a ClusterTrustBundle for a signer may ``attest`` for it. Raises Forbidden."""
     obj, old = write.new, write.old
     assert obj is not None
     signer = (obj.get("spec") or {}).get("signerName") or ""

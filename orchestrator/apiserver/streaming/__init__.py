@@ -7,6 +7,6 @@ clients and of port-forward. The flow control of a session limits the buffered d
 
 The ``proxy`` subresources connect clients with HTTP servers in pods. The API server finds the pod's address
 (``backends``, with the rules in ``addresses``). ``forward`` sends the request there and streams the response, with
-``headers``, ``links`` and ``markup`` (redirects and links in HTML) and ``switched`` (WebSocket and other upgrades).
-``kubelet`` serves the documents of nodes.
+``headers``, ``links`` and ``markup`` (redirects and links in HTML) and ``forwarding.switched`` (WebSocket and other
+upgrades). The package ``kubelets`` serves the documents of nodes.
 """

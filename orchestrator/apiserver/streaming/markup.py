@@ -30,7 +30,7 @@ URL_ATTRIBUTES = {
 """The elements in which each attribute is a URL, from the attribute tables of HTML 4 and HTML 5."""
 _ELEMENTS = {name: frozenset(elements.split()) for name, elements in URL_ATTRIBUTES.items()}
 _TEXT_ENDS = {name: re.compile(f"</{name}", re.IGNORECASE) for name in ("script", "style", "textarea", "title")}
-"""Where the text of an element ends that contains no markup."""
+"""The patterns that find the end of each raw text element, whose content is not markup."""
 
 _NAME = re.compile(r"[a-zA-Z][^\s/>]*")
 _SPACE = re.compile(r"[\s/]*")

@@ -16,7 +16,7 @@ from orchestrator.client.node import Finished, OpenAttach, OpenExec
 
 FLAGS = ("stdin", "stdout", "stderr", "tty")
 NAMES = dict(zip(FLAGS, FLAGS, strict=True))
-"""The query parameters of the flags. A kubelet has other names for them."""
+"""The query parameter for each flag of exec and attach. The kubelet's API uses other names."""
 
 
 def connect_options(query: MultiMapping[str], kind: str) -> Object:

@@ -86,7 +86,7 @@ class Streams:
         raise ConnectionResetError("the client has closed the connection")
 
     async def received(self) -> AsyncIterator[tuple[str, bytes, bool]]:
-        """Stream, data, and whether it is the last."""
+        """Yields the client's input: the name of the stream, the data, and whether the stream has ended."""
         for event in self._early:
             yield event
         async for event in self._input:

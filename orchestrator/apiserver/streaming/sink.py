@@ -116,7 +116,8 @@ class Session:
         await self.sink.ask(Follow(opened.session), OPEN_SECONDS)
 
     async def next(self) -> Output | Finished:
-        """The next frame of output. The sender gets its credit back when half is used, unless it has ended."""
+        """The next frame of output. While the session runs, the sender's credit is renewed whenever half of it is
+        used."""
         frame = await self.frames.get()
         if isinstance(frame, Finished):
             self._session = None

@@ -36,7 +36,7 @@ def chosen(request: web.BaseRequest, known: tuple[str, ...]) -> str:
 
 
 class Upgraded:
-    """Has the methods of a WebSocket by which frames are sent."""
+    """The upgraded connection. It provides the WebSocket methods that are used to send frames."""
 
     def __init__(self, response: web.StreamResponse, taken: Taken, early: bytes) -> None:
         self.response = response
@@ -51,7 +51,7 @@ class Upgraded:
         response.force_close()
         await response.prepare(request)
         early, protocol_of_http = Early(), cast(Any, request.protocol)
-        protocol_of_http.set_parser(early)  # receives what has been read already
+        protocol_of_http.set_parser(early)  # ``early`` receives the bytes that aiohttp has already read
         if request.transport is None:
             raise ConnectionResetError("the client has closed the connection")
         return cls(response, Taken(request.transport, protocol_of_http), bytes(early.data))

@@ -139,7 +139,7 @@ def repeated(status: bytes, texts: list[str]) -> tuple[bytes, list[str]] | None:
     Returns None if the patch changes one of these strings.
     """
     if _ADDRESSES not in status:
-        return None  # nothing was reported yet
+        return None  # the status has no addresses yet
     try:
         found = _status(status)
     except msgspec.ValidationError:
@@ -153,7 +153,8 @@ def repeated(status: bytes, texts: list[str]) -> tuple[bytes, list[str]] | None:
 
 
 def _take_out(status: _Status) -> list[str] | None:
-    """Take the pod's own texts out of a status. Returns None if one of them is empty; only an ID may be absent."""
+    """Blank the addresses and container IDs in a status, and return them. Returns None if one of them is empty; only a
+    container ID may be absent."""
     containers = status.containerStatuses
     texts = [status.hostIP, *[one.ip for one in status.hostIPs]]
     texts += [status.podIP, *[one.ip for one in status.podIPs], *[one.containerID for one in containers]]

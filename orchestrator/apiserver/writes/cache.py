@@ -79,13 +79,14 @@ class Alike(msgspec.Struct, frozen=True, eq=False):
     """Paths of the per-object strings (name, uid, address) in the request: dotted field names, ``*`` for each element
     of a list. The stored object has them at the same paths, unless ``moved`` names another."""
     moved: tuple[tuple[str, str], ...] = ()
-    """A path of ``texts``, and the path of that text in the stored object."""
+    """Pairs of a path in ``texts`` and the different path at which the stored object has that string."""
     kept: tuple[str, ...] = ()
     """Paths of per-object strings in the current object, outside its metadata and status. The result keeps them at the
     same paths, unless ``texts`` replaces them. If this is set, the time of the write and the uid of the object's owner
     also count as per-object strings."""
     keys: tuple[tuple[str, str], ...] = ()
-    """A path of ``texts``, and the key by which managed fields name a list's element with that text."""
+    """Pairs of a path in ``texts`` and the format of the managed fields key for the list element that has that
+    string."""
     creates: bool = False
     """Whether the object is new. The server names it unless ``texts`` has its name. Of an existing object only status,
     spec and managed fields can change, and the labels if it ``adds_labels``."""
@@ -180,9 +181,10 @@ class Template(msgspec.Struct, frozen=True, eq=False):
     status: Pieces | None
     rest: Pieces | None
     fields: dict[str, str] | None
-    """What the store indexes."""
+    """The field values that the store indexes."""
     own_fields: tuple[tuple[str, int], ...]
-    """The indexed fields whose value is one of the object's own texts, each with the number of the text."""
+    """The indexed fields whose value is a per-object string, each with the position of that string in
+    ``Seen.texts``."""
     base: str
     """The ``generateName`` of objects that the server names."""
     new: Object | None
@@ -364,7 +366,8 @@ def _changed(current: Value, template: Template, seen: Seen) -> Encoded:
 
 
 def _template(write: Write, alike: Alike, seen: Seen) -> Template | None:
-    """None: the result cannot be put together again from the texts."""
+    """Build a template from the write's result; None if filling in the per-object strings cannot reproduce the
+    result."""
     if alike.creates:
         return _template_of_new(write, alike)
     gaps, keys = _gaps(write, alike)
@@ -417,14 +420,15 @@ def _template_of_new(write: Write, alike: Alike) -> Template | None:
 
 
 def _indexed(gaps: dict[Path, int], fields: dict[str, str] | None) -> tuple[tuple[str, int], ...]:
-    """The indexed fields that are texts."""
+    """The indexed fields whose value is a per-object string, each with the position of that string."""
     return tuple(
         (name, which) for place, which in gaps.items() if (name := ".".join(map(str, place))) in (fields or {})
     )
 
 
 def _gaps(write: Write, alike: Alike) -> tuple[dict[Path, int], dict[str, tuple[int, str]]]:
-    """Where the texts are in the stored object, and the keys of managed fields that are made of them."""
+    """The paths of the per-object strings in the stored object, and the managed fields keys that contain such a string.
+    Each maps to the position of its string in ``Seen.texts``."""
     gaps: dict[Path, int] = {}
     keys: dict[str, tuple[int, str]] = {}
     body, formats, moved, texts = write.call.body(), dict(alike.keys), dict(alike.moved), write.seen.texts
@@ -444,7 +448,7 @@ def _gaps(write: Write, alike: Alike) -> tuple[dict[Path, int], dict[str, tuple[
 
 
 def _below(gaps: dict[Path, int], part: str) -> dict[Path, int]:
-    """The gaps in ``part`` of an object: "metadata", "status", or "" for all other fields."""
+    """The placeholder paths within ``part`` of an object: "metadata", "status", or "" for all other fields."""
     if part:
         return {place[1:]: which for place, which in gaps.items() if place[0] == part}
     return {place: which for place, which in gaps.items() if place[0] not in ("metadata", "status")}

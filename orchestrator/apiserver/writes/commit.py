@@ -1,12 +1,12 @@
-"""Commits: the writes of a turn become one proposal to the store, and each learns what became of it.
+"""Commits: the writes of a turn become one proposal to the store, and each write gets its own result.
 
 Nothing else in the API server knows what the store answers: conflicts, retries, the leases of events, and the guard of
 cluster addresses and node ports are here.
 
-**Addresses.** What is taken is read from the mirrored Services (``special.allocator``), and those that another server
-has just written may be missing there. So a write that takes an address or a port is committed in one transaction with
-``GUARD``, at the revision up to which this server knows all Services. When another server was faster the transaction
-fails, the Services are read again, and the write starts again.
+**Addresses.** The addresses and ports in use are read from the mirrored Services (``special.allocator``), but Services
+that another server has just written may be missing there. So a write that takes an address or a port is committed in
+one transaction with ``GUARD``, at the revision up to which this server knows all Services. When another server was
+faster the transaction fails, the Services are read again, and the write starts again.
 """
 
 from __future__ import annotations
@@ -129,7 +129,7 @@ class Commits:
             if write.marked is not None and change.parts is not None:
                 self._known.drop(change.key)
                 return False  # the deletionTimestamp is stored; the next attempt removes the pod
-            write.release = None  # what was reserved belongs to the object now
+            write.release = None  # the stored object now owns the reserved addresses and ports
             self._done(write, change, result.revision)
             return True
         if result is not None and result.outcome == Outcome.NO_SPACE:
@@ -178,7 +178,7 @@ def _response(write: Write, encoded: Encoded | None) -> Response:
 
 
 def _unchanged(write: Write) -> Encoded | None:
-    """The object in the answer of a dry run has the current revision."""
+    """The result of a write that is not committed. The result of a dry run gets the object's current revision."""
     encoded, change = write.result, write.change
     if encoded is None or encoded.revision or change is None or not change.expect:
         return encoded
@@ -186,7 +186,7 @@ def _unchanged(write: Write) -> Encoded | None:
 
 
 def _caused(write: Write) -> Change:
-    """The change with what caused it, which is kept beside its revision."""
+    """The change with its cause, which the store keeps beside the revision."""
     assert write.change is not None
     change, call = write.change, write.call
     cause = cause_of(write.answers.trace, write.actor or call.identity.user, call.request.cause)
@@ -194,7 +194,7 @@ def _caused(write: Write) -> Change:
 
 
 class AddressRanges:
-    """Sees to it that no two servers give away the same cluster address or node port."""
+    """Ensures that no two servers allocate the same cluster address or node port."""
 
     def __init__(self, storage: Storage, mirror: Mirror) -> None:
         self._storage = storage

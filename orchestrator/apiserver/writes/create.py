@@ -10,7 +10,7 @@ from orchestrator.apiserver.objects import SYSTEM_METADATA, decode_object, settl
 
 
 def create(call: Call, old: Object | None, kinds: Catalog) -> Object:
-    """The object of the body. Whether one exists already is found at the commit."""
+    """The new object from the request body. Only the commit detects whether the object exists already."""
     obj = decode_object(kinds, call, call.body())
     settle_name(call, obj["metadata"])
     return owned(call, obj, kinds)

@@ -19,17 +19,17 @@ from orchestrator.store.protocol import Change, Value
 DEFAULT_POD_GRACE_SECONDS = 30
 
 CLEANUP = "customresourcecleanup.apiextensions.k8s.io"
-"""Keeps a definition until its objects are deleted."""
+"""The finalizer that keeps a CustomResourceDefinition until its objects are deleted."""
 
 
 def delete(write: Write, kinds: Catalog) -> None:
-    """Needs no more of the current object than ``Known.glance`` decodes. Raises NotFound, Conflict."""
+    """Plan the deletion. It uses only the fields that ``Known.glance`` decodes. Raises NotFound, Conflict."""
     options = write.call.options
     warn_of_orphans(write.call, options)
     if write.old is None:
         if write.marked is None:
             raise write.call.not_found()
-        write.result = write.marked  # a kubelet was faster
+        write.result = write.marked  # a kubelet removed the marked pod first
         return
     if write.marked is not None:
         options = msgspec.structs.replace(options, precondition_resource_version="")
@@ -66,7 +66,7 @@ def _mark_or_remove(write: Write, obj: Object) -> None:
     metadata = dict(obj["metadata"])
     marked = obj | {"metadata": metadata}
     kind = "" if isinstance(call.resource, CustomResource) else obj["kind"]
-    policy = "" if kind == "Event" else options.propagation_policy  # Nothing belongs to an event.
+    policy = "" if kind == "Event" else options.propagation_policy  # An Event has no dependents.
     if not policy and kind in ORPHANING and not metadata.get("finalizers"):
         policy = "Orphan"
     finalizers = finalizers_after(metadata.get("finalizers") or [], policy)
@@ -95,7 +95,7 @@ def _mark_or_remove(write: Write, obj: Object) -> None:
 
 
 def finalizers_after(finalizers: list[str], policy: str) -> list[str]:
-    """The finalizers with those that stand for ``policy``; without a policy they stay as they are."""
+    """The finalizers, adjusted to the propagation ``policy``. Without a policy they stay unchanged."""
     if not policy:
         return finalizers
     kept = [name for name in finalizers if name not in (ORPHAN, FOREGROUND)]
@@ -114,7 +114,11 @@ def grace_seconds(obj: Object, options: Options) -> int:
 
 
 def mark(marked: Object, metadata: Object, grace: int, now: float) -> bool:
-    """Mark the object as being deleted. False: it is already; a second delete can only shorten the grace period."""
+    """Set the deletion timestamp and grace period in ``metadata``. A second delete can only shorten the grace period.
+
+    Returns False if there is nothing to write: the object is marked already, keeps its grace period, and has no
+    finalizers.
+    """
     standing = metadata.get("deletionTimestamp")
     if standing:
         before = metadata.get("deletionGracePeriodSeconds") or 0

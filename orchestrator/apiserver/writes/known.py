@@ -1,8 +1,8 @@
 """The values that this server last read or wrote, so that most writes need no read of the store.
 
 A value here may be out of date: another server may have written the key since, or a lease may have ended. It may
-therefore only lead to a change that the store makes on the condition of its revision. A refusal, or the answer that
-nothing changes, is given after a fresh read alone (``queue``).
+therefore only be used for a change that is conditional on its revision. The server refuses a write, or answers that
+nothing changes, only after a fresh read (``queue``).
 """
 
 from __future__ import annotations
@@ -84,8 +84,8 @@ class Known:
         return obj
 
     def glance(self, value: Value) -> Object:
-        """As ``decode``, for a third of the time: managed fields stay encoded, and of a pod's status only the phase is
-        there. Enough for a delete and for quotas."""
+        """Like ``decode``, in a third of the time: managed fields stay encoded, and a pod's status has only its phase.
+        That is enough for a delete and for quotas."""
         metadata, status, rest = value.parts
         obj = {**self._spec(rest), "metadata": decode_lightly(metadata, value.mod_revision)}
         if status:
@@ -108,5 +108,5 @@ class Known:
 def _phase(status: bytes) -> Object:
     try:
         return {"phase": _decode_phase(status).phase}
-    except msgspec.ValidationError:  # a custom kind that is called Pod
+    except msgspec.ValidationError:  # a custom kind named Pod may have any status
         return decode_part(status)

@@ -61,10 +61,8 @@ def patch(call: Call, old: Object | None, kinds: Catalog) -> Object:
 
 
 def _patched_status(call: Call, old: Object, document: Any, kinds: Catalog) -> Object | None:
-    """Metadata and status after a merge patch that names nothing else.
-
-    None: it names more, or something is wrong with it, which is reported for the whole object.
-    """
+    """The metadata and status after a merge patch that changes nothing else. Returns None if the patch names other
+    fields or is invalid; the caller then patches the whole object, which reports the error."""
     if call.subresource != "status" or call.request.patch_type is not PatchType.MERGE or call.request.problems:
         return None
     if (
@@ -98,8 +96,8 @@ def _settle(call: Call, obj: Object, old: Object) -> None:
 
 
 def patched_object(call: Call, patched: Any, document: Any, kinds: Catalog, old: Object | None = None) -> Object:
-    """A patched document, checked and defaulted like any body. With ``old``, the object that was patched, it shares
-    nothing but managed fields.
+    """A patched document, checked and defaulted like any body. The result shares only its managed fields with ``old``,
+    the object before the patch.
 
     Raises Invalid with the patched object in its text, or with ``document`` where that is a strategic merge patch.
     """
@@ -137,7 +135,7 @@ def _untouched(resource: Resource, patched: Object, old: Object | None) -> Objec
 
 
 def _copied(part: Any) -> Any:
-    """A deep copy, but for managed fields, which are replaced as a whole."""
+    """A deep copy that shares only the managed fields, which are always replaced as a whole."""
     if not isinstance(part, dict) or "managedFields" not in part:
         return deep(part)
     return {key: value if key == "managedFields" else deep(value) for key, value in part.items()}

@@ -1,4 +1,7 @@
-"""MessagePack with gaps: a value is encoded once, and the texts at some of its paths are filled in for each copy."""
+"""MessagePack templates: a value is encoded once, with placeholders ("gaps") in place of some strings ("texts").
+
+Each copy fills the gaps with its own strings.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ Path = tuple[str | int, ...]
 Gap = tuple[int, str]
 """The index of the string that fills a gap, and a ``%`` format for it; with "" the string is inserted unchanged."""
 ANY = "*"
-"""In a declared path it stands for each element of a list."""
+"""The path element that stands for every element of a list."""
 
 _encode = msgspec.msgpack.Encoder().encode
 
@@ -48,11 +51,12 @@ class Step(msgspec.Struct, frozen=True):
 
     name: str
     below: tuple[Step, ...]
-    """The steps within the field's value. Empty: the value itself is the text."""
+    """The steps within the field's value; empty if the value itself is the string to extract."""
     in_list: bool
-    """Whether ``below`` is about each element of a list."""
+    """Whether the field is a list, so that ``below`` applies to each of its elements."""
     paths: int
-    """How many declared paths lead through the field."""
+    """The number of paths given to ``steps_of`` that pass through this field. If the field is absent, ``take_out``
+    appends that many empty strings."""
 
 
 def steps_of(paths: Sequence[Sequence[str]]) -> tuple[Step, ...]:
@@ -98,7 +102,7 @@ def take_out(value: Any, steps: tuple[Step, ...], texts: list[str]) -> bool:
 
 
 def places(value: Any, path: Sequence[str], at: Path = ()) -> Iterator[Path]:
-    """Where ``take_out`` finds the texts of ``path``, in its order."""
+    """Yields the concrete paths in ``value`` that match ``path``, in the order in which ``take_out`` extracts them."""
     if len(at) == len(path):
         yield at
     elif path[len(at)] == ANY:
@@ -111,9 +115,9 @@ def places(value: Any, path: Sequence[str], at: Path = ()) -> Iterator[Path]:
 
 
 def pieces_of(value: Any, gaps: Mapping[Path, int], keys: Mapping[str, Gap] | None = None, texts: int = 0) -> Pieces:
-    """``value`` with a gap at each path, and in place of each map key that ``keys`` names.
+    """Encode ``value`` with a placeholder at each path in ``gaps``, and for each map key in ``keys``.
 
-    ``texts`` is how many there will be to fill in, which is only needed with ``keys``.
+    ``texts`` is the number of strings that ``fill`` will get; it is only needed with ``keys``.
     """
     above = {path[:size] for path in gaps for size in range(len(path))}
     found: list[bytes | Gap] = []
@@ -137,8 +141,11 @@ def pieces_of(value: Any, gaps: Mapping[Path, int], keys: Mapping[str, Gap] | No
 def _split(
     value: Any, at: Path, gaps: Mapping[Path, int], above: set[Path], keys: Mapping[str, Gap], found: list[bytes | Gap]
 ) -> None:
-    """``above`` has the paths of all ancestors of gaps. A value without gaps below it is encoded as a whole, unless
-    ``keys`` is not empty."""
+    """Append the encoded parts and the placeholders of ``value`` to ``found``.
+
+    ``above`` has the paths of all maps and lists that contain a placeholder. Other values are encoded whole, unless
+    ``keys`` is not empty.
+    """
     if at in gaps:
         found.append((gaps[at], ""))
     elif isinstance(value, dict) and (keys or at in above):

@@ -32,14 +32,14 @@ from orchestrator.store.protocol import Value
 PREPARE_SECONDS = 0.005
 """How long writes are prepared before other tasks of the loop run."""
 MAX_PIECE_WRITES = 512
-"""Writes in one proposal: the disk works on one while the next is prepared."""
+"""The maximum number of writes in one proposal. The store writes one proposal to disk while the next is prepared."""
 MAX_PIECES = 2
 """How many pieces (groups of writes that are committed together) of one ``Line`` may be in progress. More would only
 wait at the store, ahead of those of the other line."""
 MAX_TOGETHER = 128
 """Updates of one object in one proposal."""
 MAX_OUTSIDE = 4096
-"""Writes that wait for external services. One more is refused with 429."""
+"""The maximum number of writes that wait for external services. Further ones are refused with 429."""
 
 
 class Line:
@@ -54,13 +54,13 @@ class Line:
         self.pieces = 0
         """The number of pieces that are being processed."""
         self.turning = False
-        """Whether the next pieces are about to be formed."""
+        """Whether ``Queue._turn`` is already scheduled for this line."""
         self.preparing = asyncio.Lock()
-        """Held while a piece is prepared: preparing two in turns would delay both."""
+        """Held while a piece is prepared, because interleaving two pieces would delay both."""
 
 
 class Queue:
-    """One per server. Bounded by its callers, each of which waits for its answers."""
+    """The write queue of a server. It needs no size limit, because each caller waits for its responses."""
 
     def __init__(
         self,
@@ -86,7 +86,7 @@ class Queue:
         self._single = Line()
         self._bulk = Line()
         self._keys: dict[str, deque[Write] | None] = {}
-        """The keys under way, and the writes that wait for them."""
+        """The keys with a write in progress, each with the writes that wait for it."""
         self._sharing: dict[str, int] = {}
         """For each key that several updates hold together: the number of these updates, minus one."""
         self._outside = 0
@@ -132,7 +132,7 @@ class Queue:
         return piece
 
     def _pass_on(self, key: str) -> None:
-        """The next write of the key may start."""
+        """Release the key, so that the next write that waits for it can start."""
         if key[-1] == "/":
             return
         if key in self._sharing:
@@ -231,7 +231,7 @@ class Queue:
         ``again`` gets those that need a fresh read first, ``left`` those that wait for an external service.
         """
         prepared: list[Write] = []
-        last: dict[str, Write] = {}  # the last prepared update of each key that several hold
+        last: dict[str, Write] = {}  # for each key that several updates share, the last one prepared
         shared = {write.held for write in piece} & self._sharing.keys() if self._sharing else None
         monotonic = self._clock.monotonic
         async with line.preparing:
@@ -245,7 +245,7 @@ class Queue:
                         prepared.append(write)
                     elif not self._stages.advance(write):
                         if write.before is not None:
-                            again.append(write)  # nobody outside may see an object that is not committed
+                            again.append(write)  # an external service must not see an uncommitted object
                         elif self._leave(write):
                             left.append(write)
                     elif write.is_sure:

@@ -65,7 +65,7 @@ Routes = dict[tuple[str, ...], Route]
 
 
 class Requests:
-    """One per server. ``context`` is that of its actor."""
+    """Serves the request messages of one server. ``context`` belongs to the server's actor."""
 
     def __init__(
         self,
@@ -102,7 +102,8 @@ class Requests:
         return self._serve(seat, [batch], lambda responses: responses[0], message)
 
     def many(self, message: BatchRequest) -> asyncio.Future[BatchReply]:
-        """Raises ``Refused`` for too many requests in all."""
+        """Serve a ``BatchRequest``. Raises ``Refused`` if its batches have more than ``MAX_BATCH_REQUESTS`` in
+        total."""
         batches = message.batches
         count = sum([len(batch.requests) for batch in batches])
         if count > MAX_BATCH_REQUESTS:

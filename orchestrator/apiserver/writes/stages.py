@@ -54,7 +54,7 @@ PLAIN, OUTSIDE, TOGETHER = "plain", "outside", "together"
 
 
 class Case(NamedTuple):
-    """What decides which stages apply."""
+    """The properties of a write that determine which stages apply to it."""
 
     action: Action
     resource: Resource
@@ -118,7 +118,7 @@ def _lacks_stored(write: Write) -> bool:
 
 
 def _validated(write: Write) -> list[Resource]:
-    """The resources by which validating policies know the objects."""
+    """The resources (requested or equivalent) that the rules of validating policies match."""
     return [each for plugin in write.plan.plugins if plugin.versions is not None for each in plugin.versions(write)]
 
 
@@ -152,7 +152,7 @@ STAGES = (
     Stage("change", PLAIN, lambda case: case.action.encodes),
     Stage("quota", TOGETHER),
     Stage("commit", TOGETHER),
-    Stage("audit", PLAIN),  # when the write is answered, refused or not: ``Write.answer``
+    Stage("audit", PLAIN),  # runs in ``Write.answer``, also for a refused write
 )
 
 
@@ -170,7 +170,7 @@ class Plan(msgspec.Struct, frozen=True, eq=False):
     steps: tuple[tuple[Callable[[Write], bool] | None, Callable[[Write], Any]], ...]
     """For each stage up to ``change``: whether a write has to wait outside (None: never), and the function."""
     alike: Alike | None
-    """What equal writes have in common; None: they are not looked for."""
+    """The fields in which equal writes differ (``cache.Alike``); None if results are not reused."""
     own: tuple[Step, ...]
     """The paths in ``alike.texts``, compiled for ``take_out``."""
     kept: tuple[Step, ...]
@@ -207,13 +207,14 @@ class Stages:
         self._converter = converter
         self._auditors = tuple(auditors)
         self._validating = asyncio.Lock()
-        """Held for one object whose rules take long."""
+        """Held while an object with slow validation rules is validated, so that only one such validation runs at a
+        time."""
         self._plans: dict[tuple[str, str, str, str, Verb, bool], Plan] = {}
 
     def plan(
         self, action: Action, resource: Resource, subresource: str, verb: Verb, *, restricted: bool = False
     ) -> Plan:
-        """``restricted``: for a kubelet that connects over HTTPS."""
+        """The cached ``Plan`` for a kind of write. ``restricted`` is true for a kubelet that connects over HTTPS."""
         key = resource.group, resource.version, resource.plural, subresource, verb, restricted
         plan = self._plans.get(key)
         if plan is None or plan.resource is not resource:  # a definition may have changed
@@ -221,7 +222,7 @@ class Stages:
         return plan
 
     def forget_plans(self) -> None:
-        """Plan again from now on, because a plugin ``handles`` other requests than before."""
+        """Clear the cached plans, because the set of requests that a plugin ``handles`` has changed."""
         self._plans.clear()
 
     def _planned(self, action: Action, resource: Resource, subresource: str, verb: Verb, *, restricted: bool) -> Plan:
@@ -252,7 +253,10 @@ class Stages:
     # How a write is led through its stages
 
     def advance(self, write: Write) -> bool:
-        """Run the plain stages from where the write is. False: the next one waits outside. Raises ``StatusError``."""
+        """Run the write's next ``PLAIN`` stages. Returns False at a stage that has to wait for an external service.
+
+        Raises ``StatusError``.
+        """
         steps = write.plan.steps
         while write.stage < len(steps):
             asks, run = steps[write.stage]
@@ -323,7 +327,7 @@ class Stages:
         write.reinvokes = write.reinvokes or write.new != before
 
     def mutating_plugins_again(self, write: Write) -> None:
-        """What a webhook or a policy changed gets defaults, and is seen by the built-in plugins."""
+        """Apply defaults to what a webhook or a policy changed, and run the built-in mutating plugins again."""
         if write.reinvokes:
             if write.new is not None and not write.call.subresource:
                 rules_of(write.resource).default(write.new)
@@ -380,7 +384,7 @@ class Stages:
         write.key = object_key(resource.group, resource.plural, write.call.namespace, metadata.get("name") or "")
 
     def stored_version(self, write: Write) -> None:
-        """From here on both objects are as they are stored."""
+        """From this stage on, ``old`` and ``new`` are in the storage version."""
         plan = write.plan
         assert write.new is not None
         write.new = plan.form.write(write.new)
@@ -402,7 +406,8 @@ class Stages:
             await validate_in_slices(write)
 
     def stored_custom(self, write: Write) -> None:
-        """From here on both objects are as they are stored, but for ``new`` if a webhook has to convert it."""
+        """From this stage on, ``old`` and ``new`` are in their stored form, unless a webhook has yet to convert
+        ``new``."""
         new, plan = write.new, write.plan
         assert new is not None
         current = None if write.old is None or write.current is None else self._known.decode(write.current)
@@ -468,14 +473,15 @@ async def _ask(write: Write, *, mutates: bool) -> None:
 
 
 def _fields(write: Write, stored: Resource, new: Object) -> dict[str, str] | None:
-    """The fields that the store indexes; None keeps them, where a write to the status changes none of them."""
+    """The fields that the store indexes. None keeps the current values, for a status write that changes none of
+    them."""
     if write.call.subresource == "status" and not any(name.startswith("status.") for name in rules_of(stored).index):
         return None
     return index_fields(stored, new)
 
 
 def _encoded_over(new: Object, old: Object, current: Value) -> Encoded:
-    """``new`` encoded. What is neither metadata nor status keeps its bytes where it is shared with ``old``."""
+    """Encode ``new``. If its fields other than metadata and status are shared with ``old``, their bytes are reused."""
     if any(new.get(key) is not old.get(key) for key in new.keys() | old.keys() if key not in ("metadata", "status")):
         return encode(new)
     metadata = {key: value for key, value in new["metadata"].items() if key != "resourceVersion"}

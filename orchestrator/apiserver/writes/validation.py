@@ -1,4 +1,4 @@
-"""Validates an object by the rules of its kind. Those of a custom kind may take a second, so they are evaluated in
+"""Validates an object by the rules of its kind. The rules of a custom kind may take a second, so they run in short time
 slices."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The record that travels from a request to the log, and what describes each kind of write."""
+"""``Write``, the state of a write from its request to its commit, and ``Action``, which describes a kind of write."""
 
 from __future__ import annotations
 
@@ -41,11 +41,11 @@ class Action(msgspec.Struct, frozen=True, gc=False):
 
     operation: Operation
     verb: Verb | None = None
-    """None: the request brings no object, as a delete."""
+    """Builds the requested object; None if the request has no object, as for a delete."""
     fold: Callable[[Write, Catalog], None] | None = None
     """Applies the admitted object to the stored object, if the two are of different kinds (a Binding, a Scale)."""
     creates: bool = False
-    """POST of an object: there is no current one, or the write is refused."""
+    """Whether the request is a POST of a new object, which is refused if the object exists."""
     prepares: bool = True
     """Whether the object is prepared and validated by the rules of its kind."""
     encodes: bool = True
@@ -85,7 +85,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
     fresh: bool = False
     """Whether ``current`` was read from the store for this attempt, not taken from the last known values."""
     before: Write | None = None
-    """The write that makes ``current``, and is committed together with this one."""
+    """The earlier write whose result is ``current``. Both are committed together."""
     old: Object | None = None
     """``current`` decoded, in the version that the request names. Never changed."""
     new: Object | None = None
@@ -95,13 +95,13 @@ class Write(msgspec.Struct, gc=False, eq=False):
     invoked: Any = None
     """The mutating webhooks that were called (``admission.matching.reinvocation.Invoked``)."""
     policies: Any = None
-    """The mutating policies that were run, in the same form."""
+    """The mutating policies that were run, also as an ``Invoked``."""
     annotations: dict[str, str] | None = None
     """What admission adds to the audit record of the request."""
     generated: bool = False
     """Whether the server generated the name."""
     names: int = 0
-    """Generated names that were given up."""
+    """The number of generated names that were discarded when the write restarted."""
     release: Callable[[], None] | None = None
     """Gives back the addresses and ports that were reserved for the object."""
     view: int = 0
@@ -148,8 +148,8 @@ class Write(msgspec.Struct, gc=False, eq=False):
 
     @property
     def is_sure(self) -> bool:
-        """Whether the result is final. The store checks the revision of each change. A write that changes nothing, and
-        a dry run, are checked by nobody, so they need a fresh read."""
+        """Whether the result is final. The store checks the revision of each change. A dry run, or a write that changes
+        nothing, never reaches the store, so it needs a fresh read."""
         return self.fresh or self.current is None or (self.change is not None and not self.call.options.dry_run)
 
     def take(self, value: Value | None) -> None:
@@ -202,9 +202,9 @@ class Write(msgspec.Struct, gc=False, eq=False):
 
 
 Admit = Callable[[Call, Action], Awaitable[Object]]
-"""Leads a request that stores nothing through admission: ``Stages.admitted``."""
+"""Runs admission for a request that stores nothing: ``Stages.admitted``."""
 Submit = Callable[[Call, Action], Awaitable[Response]]
-"""Carries out one write more, in the course of a request: ``Requests.submit``."""
+"""Performs an additional write while a request is served: ``Requests.submit``."""
 
 
 Auditor = Callable[[Write, Response], None]
@@ -226,7 +226,7 @@ class Answers(Generic[T]):
         """``slot`` gives back the concurrency slot of the message."""
         self._slot = slot
         self.records: Sequence[Any] | None = None
-        """The requests in the audit log, where there is one."""
+        """The audit records of the requests; None without an audit log."""
         self._left = count
         self._make = make
         self.responses: list[Response] = [None] * count  # type: ignore[list-item]  # filled before anybody reads it
@@ -235,7 +235,8 @@ class Answers(Generic[T]):
         self.done: asyncio.Future[T] = asyncio.get_running_loop().create_future()
 
     def release_slot(self) -> None:
-        """Let other messages run while the only request of this one waits for an external service."""
+        """Release the message's concurrency slot if it has only one request, which now waits for an external
+        service."""
         if self._slot is not None and len(self.responses) == 1:
             self._slot()
 

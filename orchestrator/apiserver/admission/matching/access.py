@@ -13,7 +13,8 @@ FIELDS = ("verb", "group", "version", "resource", "subresource", "namespace", "n
 
 
 def decider(authorizer: Authorizer, write: Write) -> Decide:
-    """Decides for the user of the write, or for the service account that the check names."""
+    """Returns a function that authorizes an access check for the user of the write, or for the service account that the
+    check names."""
 
     def decide(asked: Object) -> str | None:
         account = asked.get("serviceAccount")

@@ -10,7 +10,7 @@ from orchestrator.apimachinery.encoded import Object
 
 
 def meets(conditions: Iterable[str], values: Object, decide: Decide, scope: Scope | None = None) -> tuple[bool, str]:
-    """Whether all expressions hold, and what went wrong if none is false but some cannot be evaluated."""
+    """Returns whether all expressions are true, and an error text if none is false but some cannot be evaluated."""
     problems = []
     evaluation = None
     for text in conditions:

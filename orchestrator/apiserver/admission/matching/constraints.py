@@ -24,7 +24,7 @@ class Coverage(msgspec.Struct, frozen=True, eq=False):
     objects: Selector = EVERYTHING
 
     def resource(self, name: str) -> Resource | None:
-        """The resource by which the policy knows the object with this name; None: it is not covered."""
+        """The resource that the policy matches for the object with this name; None if the object is not covered."""
         if name in self.excluded:
             return None
         return next((resource for names, resource in self.resources if not names or name in names), None)
@@ -51,7 +51,7 @@ class Constraints(msgspec.Struct, frozen=True, eq=False):
     def narrowed(
         self, operation: str, resource: Resource, equivalents: Sequence[Resource], subresource: str
     ) -> Coverage | None:
-        """None: no request of this kind is covered."""
+        """The ``Coverage`` of one kind of request; None if no request of this kind is covered."""
         others = () if self.exact else equivalents
         excluded = [rule.names for rule, _ in coverings(self.excluded, operation, resource, others, subresource)]
         if not all(excluded):

@@ -14,7 +14,7 @@ KINDS = {Operation.CREATE: "CreateOptions", Operation.UPDATE: "UpdateOptions", O
 
 
 def operation_of(write: Write) -> Operation:
-    """Updates and patches that find no object create one."""
+    """The operation of the write. An update or patch of a missing object counts as CREATE."""
     operation = write.action.operation
     if operation is Operation.UPDATE and write.old is None and not write.call.subresource:
         return Operation.CREATE
@@ -47,7 +47,7 @@ def name_of(write: Write) -> str:
 
 
 def describe(write: Write, resource: Resource) -> Object:
-    """``resource``: the one by which the webhook or the policy knows the object."""
+    """The ``AdmissionRequest`` of a write. ``resource`` is the resource that the webhook's or policy's rule matched."""
     call = write.call
     made: Object = {
         "kind": _kind(resource, call.subresource),

@@ -24,7 +24,7 @@ class Rule(msgspec.Struct, frozen=True):
     """Pairs of a resource and a subresource; "" is the resource itself."""
     scope: str
     names: frozenset[str] = frozenset()
-    """The names of the objects that it covers; none: all."""
+    """The names of the objects that the rule covers; empty means all names."""
 
     @classmethod
     def of(cls, rule: Object) -> Rule:
@@ -55,7 +55,8 @@ def _has(names: Collection[str], name: str) -> bool:
 def coverings(
     rules: Iterable[Rule], operation: str, resource: Resource, equivalents: Iterable[Resource], subresource: str
 ) -> Iterator[tuple[Rule, Resource]]:
-    """The rules that cover a request, with the resource by which each knows it: the requested one, or an equivalent."""
+    """The rules that cover a request, each with the resource that it matches: the requested one, or an equivalent
+    one."""
     rules, others = tuple(rules), tuple(equivalents)
     yield from ((rule, resource) for rule in rules if rule.covers(operation, resource, subresource))
     yield from ((rule, each) for rule in rules for each in others if rule.covers(operation, each, subresource))
@@ -64,7 +65,7 @@ def coverings(
 def covered(
     rules: Iterable[Rule], operation: str, resource: Resource, equivalents: Iterable[Resource], subresource: str
 ) -> Resource | None:
-    """The resource by which a webhook knows the request. None: no rule covers it."""
+    """The resource (requested or equivalent) that a webhook's rules match; None if no rule covers the request."""
     return next((known for _, known in coverings(rules, operation, resource, equivalents, subresource)), None)
 
 

@@ -30,7 +30,8 @@ def selects(mirror: Mirror, write: Write, namespaces: Selector, objects: Selecto
 
 
 def _in_namespace(mirror: Mirror, write: Write, selector: Selector) -> bool:
-    """Objects outside of namespaces are always selected, but for namespaces themselves."""
+    """Whether the namespace selector matches. It matches all cluster-scoped objects except Namespaces, whose own labels
+    are tested."""
     name = namespace_of(write)
     if is_namespace(write.resource):
         if write.new is not None and not write.call.subresource:

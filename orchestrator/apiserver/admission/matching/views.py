@@ -23,7 +23,7 @@ Kind = tuple[str, str, str]
 
 
 def kind_of(resource: Resource, subresource: str) -> Kind:
-    """The kind of the objects that requests for the resource, or for its subresource, bring."""
+    """The kind of the object in the body of a request for the resource or its subresource."""
     below = resource.subresources.get(subresource)
     if below is None or below.kind == resource.kind:
         return resource.group, resource.version, resource.kind

@@ -19,7 +19,7 @@ class Check(NamedTuple):
     name: str
     level: Level
     versions: Mapping[int, Run]
-    """By the minor version of the Kubernetes release that introduced this form of the check, in ascending order."""
+    """The check's functions in ascending order, each with the Kubernetes minor version that introduced it."""
     replaces: str = ""
     """The baseline check that the restricted level leaves out, because this one is stricter."""
 
@@ -32,7 +32,7 @@ def unless_windows(run: Run) -> Run:
 
 
 def unless_own_users(run: Run) -> Run:
-    """Pods in a user namespace of their own pass: root in them is nobody on the node (KEP-127)."""
+    """Skips the check for pods with their own user namespace, whose root user is unprivileged on the node (KEP-127)."""
 
     def check(metadata: Object, spec: Object) -> Violation | None:
         return None if spec.get("hostUsers") is False else run(metadata, spec)
@@ -86,4 +86,4 @@ CHECKS = (
         replaces="seccompProfile_baseline",
     ),
 )
-"""In the order in which messages name the violations."""
+"""All checks, in the order in which messages list the violations."""

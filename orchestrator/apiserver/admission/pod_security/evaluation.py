@@ -11,12 +11,12 @@ from orchestrator.apiserver.admission.pod_security.policy import Standard
 from orchestrator.apiserver.admission.pod_security.violation import Run, Violation
 
 NEWEST = max(minor for check in CHECKS for minor in check.versions)
-"""The minor version of the last change to a check; later versions are equal to it."""
+"""The last Kubernetes minor version that changed a check. Later versions use the same checks."""
 
 
 @lru_cache(256)
 def checks_of(standard: Standard) -> tuple[Run, ...]:
-    """The restricted level includes the baseline checks that none of its own replaces."""
+    """The checks of a standard. The restricted level includes the baseline checks that no restricted check replaces."""
     if not standard.level:
         return ()
     minor = NEWEST if standard.minor is None else min(standard.minor, NEWEST)

@@ -1,4 +1,4 @@
-"""What admission calls: for pods, for objects with a pod template, and for namespaces whose labels change."""
+"""The PodSecurity admission plugin: checks pods, objects with a pod template, and namespaces whose labels change."""
 
 from __future__ import annotations
 
@@ -143,7 +143,7 @@ def _decoded(value: Value) -> Object:
 
 
 def _images(spec: Object) -> list[tuple[str, str]]:
-    """All that an update of a pod can change and a check depends on: its containers and their images."""
+    """The pod's containers and their images: the only checked fields that an update can change."""
     kinds = ("containers", "initContainers", "ephemeralContainers")
     return [(container["name"], container.get("image") or "") for kind in kinds for container in spec.get(kind) or ()]
 

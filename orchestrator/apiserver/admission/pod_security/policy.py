@@ -61,7 +61,7 @@ class Settings(NamedTuple):
 
 
 NO_SETTINGS = Settings()
-"""Namespaces without labels take every pod."""
+"""The default settings, under which a namespace without labels admits every pod."""
 
 
 def policy_of(labels: Mapping[str, str] | None, defaults: Policy) -> tuple[Policy, tuple[FieldError, ...]]:

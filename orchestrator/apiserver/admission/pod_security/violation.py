@@ -19,7 +19,7 @@ class Violation(NamedTuple):
 
 
 Run = Callable[[Object, Object], Violation | None]
-"""Called with the metadata and the spec of a pod."""
+"""The function of a check. It is called with the metadata and the spec of a pod."""
 
 
 def plural(word: str, things: Iterable[Any]) -> str:

@@ -66,7 +66,7 @@ class Policy(msgspec.Struct, frozen=True, eq=False):
     conditions: tuple[str, ...]
     """CEL expressions, all of which have to hold."""
     scope: Scope
-    """What its expressions may use."""
+    """The variables that the policy's CEL expressions may use."""
     parameter: tuple[str, str, str] | None
     """Group, version and kind of the parameters."""
     ignores_failure: bool

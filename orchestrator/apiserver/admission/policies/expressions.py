@@ -41,7 +41,7 @@ class EvaluationFailed(Exception):
 
 
 class Evaluation:
-    """The variables of one invocation."""
+    """Evaluates the CEL expressions of one policy for one write, binding and parameter."""
 
     def __init__(self, invocation: Invocation, values: Object, decide: Decide) -> None:
         self._scope = invocation.policy.scope
@@ -65,7 +65,7 @@ class Evaluation:
         return value
 
     def start_again(self) -> None:
-        """Give the expressions that follow a budget of their own."""
+        """Reset the CEL cost budget for the expressions that follow."""
         self._activation.left = BUDGET
 
 

@@ -38,7 +38,8 @@ class Parameters:
         return found
 
     def find(self, resource: Resource | None, binding: Binding, namespace: str) -> list[Object | None]:
-        """The parameters, for each of which the policy is evaluated once. ``namespace``: that of the request.
+        """The parameter objects of a binding; the policy is evaluated once for each. ``namespace`` is the namespace of
+        the request.
 
         Raises BadParameters.
         """

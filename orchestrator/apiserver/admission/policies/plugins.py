@@ -1,4 +1,4 @@
-"""The two admission plugins that evaluate policies, and what they are made of."""
+"""Builds the two admission plugins that evaluate mutating and validating policies."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from orchestrator.apiserver.writes.write import Operation
 
 
 class Policies:
-    """One per server. ``changed`` is called when the plugins handle other requests than before."""
+    """The admission policies of one server. ``changed`` is called when the set of handled requests changes."""
 
     def __init__(self, mirror: Mirror, kinds: Catalog, authorizer: Authorizer, changed: Callable[[], None]) -> None:
         self._configurations = Configurations(mirror, kinds, changed)
@@ -57,7 +57,7 @@ class Policies:
         return handles
 
     def _selects_alike(self, phase: Phase) -> Handles:
-        """Selectors look at labels alone; rules may look at the object's name."""
+        """Builds ``Plugin.concerns_alike``. Selectors read only labels, but rules may depend on the object's name."""
 
         def selects_alike(operation: Operation, resource: Resource, subresource: str) -> bool:
             if operation is not Operation.CREATE or subresource:

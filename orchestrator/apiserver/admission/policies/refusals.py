@@ -1,4 +1,4 @@
-"""Refusals in the words of Kubernetes, on which clients and tests rely. Pure."""
+"""The errors for requests that a policy refuses, with Kubernetes' texts, on which clients and tests rely. Pure."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class Denial(msgspec.Struct, frozen=True, eq=False):
 
 
 def invalid(write: Write, denial: Denial) -> errors.StatusError:
-    """What a validating policy answers."""
+    """The error for a request that a validating policy denies."""
     place = f" with binding '{denial.binding}'" if denial.binding else ""
     name = denial.invocation.policy.name
     message = f"ValidatingAdmissionPolicy '{name}'{place} denied request: {denial.message}"

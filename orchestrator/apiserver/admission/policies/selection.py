@@ -28,9 +28,9 @@ class Invocation(msgspec.Struct, frozen=True, eq=False):
 
     policy: Policy
     resource: Resource
-    """The resource by which the policy knows the object."""
+    """The resource that the policy's rules matched: the requested one, or an equivalent one."""
     binding: Binding | None = None
-    """None if the policy itself cannot be used."""
+    """The policy's binding; None if the policy itself cannot be used."""
     parameter: Object | None = None
     problem: str = ""
     """Why the policy cannot be evaluated."""

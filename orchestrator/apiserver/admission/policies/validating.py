@@ -18,7 +18,7 @@ from orchestrator.apiserver.writes.write import Write
 FAILURES = "validation.policy.admission.k8s.io/validation_failure"
 """The audit annotation of bindings with the action ``Audit``."""
 MAX_FAILURES = 50
-"""More failures of one write are left out of that annotation."""
+"""The maximum number of failures of one write in the ``FAILURES`` annotation."""
 MAX_MESSAGE_BYTES = 5 * 1024
 MAX_ANNOTATION_CHARACTERS = 10 * 1024
 

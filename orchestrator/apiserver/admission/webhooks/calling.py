@@ -28,7 +28,8 @@ class Caller:
     async def ask(
         self, write: Write, invocation: Invocation, new: Any, old: Any, *, mutating: bool, failed_open: str
     ) -> Answer | None:
-        """None: the call failed, and the webhook's policy is to ignore that, which is recorded as ``failed_open``.
+        """Call the webhook and return its answer. If the call fails and the ``failurePolicy`` is Ignore, add the audit
+        annotation ``failed_open`` and return None.
 
         Raises ``StatusError`` if the webhook denies the request, or cannot be called.
         """

@@ -28,7 +28,7 @@ MAX_CONNECTIONS = 512
 IDLE_SECONDS = 90.0
 """How long an unused connection is kept, as in Kubernetes."""
 MAX_ANSWER_BYTES = 16 * 1024 * 1024
-"""A patch may replace an object of the largest size, and base64 adds a third."""
+"""The size limit of a response. Its patch may replace an object of the maximum size, and base64 adds a third."""
 MAX_PLAIN_BYTES = 512 * 1024
 """Larger bodies are sent in pieces, so that other tasks run meanwhile."""
 MAX_TLS_CONTEXTS = 256
@@ -47,7 +47,7 @@ ANSWERS = {
     503: "the server is currently unable to handle the request",
     504: "the server was unable to return a response in the time allotted, but may still be processing the request",
 }
-"""What Kubernetes' client says about a response without a Status."""
+"""The error text of Kubernetes' client for each HTTP status code, used if the response has no Status."""
 
 
 class WebhookClient:

@@ -88,7 +88,7 @@ class Webhook(msgspec.Struct, frozen=True, eq=False):
 
 
 class Invocation(msgspec.Struct, frozen=True, eq=False):
-    """A webhook that covers a kind of request, and the resource by which it knows the object."""
+    """A webhook that covers a kind of request, and the resource (requested or equivalent) that its rules match."""
 
     webhook: Webhook
     resource: Resource

@@ -49,7 +49,7 @@ class Endpoints:
         return self._random.choice(known.endpoints)
 
     def forget(self, namespace: str, name: str, port: int) -> None:
-        """Read the endpoints again: one of them did not answer."""
+        """Drop the cached endpoints of a Service, because one of them did not answer."""
         self._known.pop((namespace, name, port), None)
 
     async def _find(self, namespace: str, name: str, port: int) -> Sequence[Endpoint]:

@@ -61,7 +61,7 @@ class Mutating:
         invoked.last = deep(write.new) if first and invoked.unchanged else None
 
     async def _call(self, write: Write, invocation: Invocation, turn: int) -> bool:
-        """Whether the webhook changed the object."""
+        """Call one webhook and apply its patch. Returns whether the object changed."""
         webhook, view = invocation.webhook, self._selection.view
         new, old = view(write, write.new, invocation), view(write, old_of(write), invocation)
         place = f"round_{turn}_index_{webhook.index}"

@@ -1,4 +1,4 @@
-"""The two admission plugins that call webhooks, and what they are made of."""
+"""Builds the two admission plugins that call mutating and validating webhooks."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from orchestrator.apiserver.writes.write import Operation
 
 
 class Webhooks:
-    """One per server. ``changed`` is called when the plugins handle other requests than before."""
+    """The admission webhooks of one server. ``changed`` is called when the set of handled requests changes."""
 
     def __init__(
         self,
@@ -72,7 +72,8 @@ class Webhooks:
         return handles
 
     def _selects_alike(self, plural: str) -> Handles:
-        """Selectors look at labels alone; match conditions may look at the caller or at the object's name."""
+        """Builds ``Plugin.concerns_alike``. Selectors read only labels, but match conditions may depend on the caller
+        or on the object's name."""
 
         def selects_alike(operation: Operation, resource: Resource, subresource: str) -> bool:
             covering = self._configurations.covering(plural, operation, resource, subresource)

@@ -1,4 +1,4 @@
-"""Refusals in the words of Kubernetes, on which clients and tests rely. Pure."""
+"""The errors for requests that a webhook refuses, with Kubernetes' texts, on which clients and tests rely. Pure."""
 
 from __future__ import annotations
 

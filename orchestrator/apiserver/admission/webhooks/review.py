@@ -80,7 +80,8 @@ def answer(body: bytes, version: str, uid: str, *, mutating: bool) -> Answer:
 
 
 def _check_kind(review: _Review, version: str, *, strict: bool) -> None:
-    """The first version of the protocol allowed an answer without version and kind."""
+    """Check the apiVersion and kind of a response. Unless ``strict``, both may be absent, as in the first version of
+    the protocol."""
     expected = f"admission.k8s.io/{version}", "AdmissionReview"
     found = review.apiVersion, review.kind
     if found == expected or (not strict and found == ("", "")):

@@ -75,7 +75,7 @@ class Selection:
         return holds
 
     def view(self, write: Write, obj: Object | None, invocation: Invocation) -> Object | None:
-        """An object of the write in the version by which the webhook knows it. Raises ``StatusError`` if ``prepare``
+        """An object of the write in the version that the webhook's rules match. Raises ``StatusError`` if ``prepare``
         has to convert it first."""
         resource = invocation.resource
         return seen_as(self._kinds, view_of(write, obj, resource), resource, write.call.subresource)
@@ -85,14 +85,14 @@ class Selection:
         conversion webhook."""
         if isinstance(write.resource, CustomResource) and write.resource.webhook is not None:
             chosen = (each for each in invocations if self._selects_labels(write, each))
-            write.views = None  # plugins may have changed the object since
+            write.views = None  # plugins may have changed the object since the last conversion
             await prepare(self._converter, write, [each.resource for each in chosen])
 
     def _selects_labels(self, write: Write, invocation: Invocation) -> bool:
         return selects(self._mirror, write, invocation.webhook.namespaces, invocation.webhook.objects)
 
     async def requested(self, write: Write, obj: Object) -> Object:
-        """What a webhook made of the object, in the version of the request."""
+        """Convert an object that a webhook has mutated back to the version of the request."""
         if isinstance(write.resource, CustomResource) and is_foreign(obj, write.resource):
             return (await self._converter.convert(write.resource, [obj]))[0]
         return in_version(self._kinds, obj, write.resource)

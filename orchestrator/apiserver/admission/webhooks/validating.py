@@ -1,4 +1,4 @@
-"""Validating webhooks: all at the same time, and each has to allow the request."""
+"""Validating webhooks: they are called concurrently, and each has to allow the request."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class Validating:
         await self._caller.ask(write, invocation, new, old, mutating=False, failed_open=open_key)
 
     def _encoded(self, write: Write, invocation: Invocation) -> tuple[orjson.Fragment, orjson.Fragment]:
-        """The new and the old object, encoded once for all webhooks that know them in this version."""
+        """The new and the old object as JSON, in the version that the webhook receives."""
         view = self._selection.view
         return _fragment(view(write, write.new, invocation)), _fragment(view(write, old_of(write), invocation))
 
