@@ -38,16 +38,18 @@ class ClusterConfig:
     behaviours: list[dict[str, Any]] = field(default_factory=list)
     """For the simulated runtime: rules for ``kubelet.runtime.behaviour.read_rule``. The first match applies."""
     service_cidr: str = "10.96.0.0/12"
-    """One network, or with a comma an IPv4 and an IPv6 one: then pods, nodes and Services can have both addresses."""
+    """The address range of Services: one network, or an IPv4 and an IPv6 network separated by a comma (dual stack)."""
     pod_cidr: str = ""
     """The address range of pods of the process runtime. Empty: a network of their own if ``kernel`` is set, else
     loopback addresses. A range in 127.0.0.0/8 always means loopback."""
     load_balancer_addresses: str = ""
-    """IPv4 addresses for Services of type LoadBalancer, at which other machines of the network reach them. Empty: they
-    have their cluster addresses."""
+    """The IPv4 addresses at which other machines reach Services of type LoadBalancer.
+
+    If empty, such a Service uses its cluster IP.
+    """
     cluster_domain: str = "cluster.local"
     scheduler: SchedulerConfiguration | None = None
-    """None: the default profile with all installed plugins."""
+    """The scheduler's configuration. None selects the default profile with all installed plugins."""
     member: int = 0
     """The number of this store member, from 1; 0: the only one."""
     members: dict[int, str] = field(default_factory=dict)
@@ -63,21 +65,27 @@ class ClusterConfig:
     kubelet: dict[str, Any] = field(default_factory=dict)
     """Settings of nodes by the names of KubeletConfiguration (``daemon.kubelet_settings``)."""
     kubelet_ports: bool | None = None
-    """Whether each node serves the API of its kubelet at an HTTPS port. None: the real nodes of a daemon do."""
+    """Whether each node serves the API of its kubelet at an HTTPS port.
+
+    If None, only the real (not simulated) nodes of a daemon serve it.
+    """
     tls_names: tuple[str, ...] = ()
     """Further host names and addresses in the certificate of the API server."""
     joins: bool = False
     """Whether this member joins an existing group: it has no vote until the group has added it."""
     history: Keeping | None = None
-    """How much of the history to record in ``data_dir``. None: no more than the store keeps. ``podium up`` records."""
+    """How much of the history of changes to record in ``data_dir``.
+
+    If None, only the store's own history is kept. ``podium up`` turns recording on.
+    """
     node_name: str = ""
-    """The only node, if this process is one that has joined a cluster (``joining``). Empty: names with numbers."""
+    """The name of this process's only node, if it has joined a cluster (``joining``). If empty, nodes are numbered."""
     node_address: str = ""
-    """The address of that node."""
+    """The IP address of the node that ``node_name`` names."""
     kernel: bool = False
     """Whether routes and other kernel state may be changed. Only the daemon does this."""
     faults: bool | None = None
-    """Whether the daemon takes orders to inject faults. None: it does if its nodes are simulated."""
+    """Whether the daemon accepts requests to inject faults. If None, it does so if its nodes are simulated."""
 
     def __post_init__(self) -> None:
         if self.place:
@@ -117,7 +125,7 @@ class ClusterConfig:
 
     @property
     def service_ipv6(self) -> ipaddress.IPv6Network | None:
-        """The IPv6 range of Services. None: everything in the cluster has one address."""
+        """The IPv6 range of Services; None in a single-stack cluster."""
         return _ipv6_of(self.service_cidr) if "," in self.service_cidr else None
 
     @property
@@ -257,7 +265,7 @@ def tls_names(value: Any) -> tuple[str, ...]:
 
 def history(value: Any) -> Keeping | None:
     """``off``, or how much of the recorded history to keep: ``{"age": "24h", "size": "1Gi"}``."""
-    if value is False or value == "off":  # YAML reads off as False
+    if value is False or value == "off":  # YAML parses an unquoted ``off`` as False.
         return None
     from orchestrator.apimachinery.quantity import Quantity, QuantityError
     from orchestrator.apimachinery.spans import seconds_of
@@ -346,7 +354,7 @@ def command(image: str, program: Any) -> list[str]:
 
 
 def mirrors(registry: str, hosts: Any) -> list[str]:
-    """The mirrors of a registry, as images name them: without a scheme."""
+    """Validate the mirrors of a registry and return them as a list. A mirror is a host without a URL scheme."""
     found = [hosts] if isinstance(hosts, str) else hosts
     if isinstance(found, list) and found and all(isinstance(one, str) and one and "://" not in one for one in found):
         return [one.rstrip("/") for one in found]

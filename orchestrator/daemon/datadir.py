@@ -38,7 +38,7 @@ class DaemonRecord:
     stopping: str = ""
     """The progress of stopping; empty until the daemon begins to stop."""
     pods_ended: bool = False
-    """Whether its pods have ended because it stops."""
+    """Whether the daemon is stopping and has finished stopping its pods."""
     settings: dict[str, Any] = field(default_factory=dict)
     """The document of its configuration; empty for a joined node."""
 
@@ -46,7 +46,7 @@ class DaemonRecord:
         return process_start_ticks(self.pid) == self.start_ticks
 
     def came_up(self, seconds: float) -> str:
-        """The line that a person reads when the daemon has started."""
+        """The message that is shown to the user when the daemon has started."""
         nodes = f"{self.nodes} node" + ("s" if self.nodes != 1 else "")
         note = f" ({self.runtime_note})" if self.runtime_note else ""
         began = f"Podium {self.version} is up in {duration(seconds)}"

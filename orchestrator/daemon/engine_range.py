@@ -32,10 +32,10 @@ class Ranges(NamedTuple):
 
 
 def engine_ranges(config: ClusterConfig) -> Ranges | None:
-    """The ranges of the engine's networks and of this machine's routes.
+    """The address ranges of the Docker engine's networks and of this machine's routes.
 
-    None: pods do not run on an engine that shares kernel and files with this process. Docker Desktop does not, nor does
-    the engine of the container in which this process runs.
+    Returns None unless pods run on an engine that shares its kernel and files with this process. That rules out Docker
+    Desktop, and the engine of a container in which this process runs.
     """
     try:
         address = find_address()
@@ -50,7 +50,7 @@ def engine_ranges(config: ClusterConfig) -> Ranges | None:
 
 
 def read_ranges(networks: list[Any], routes: str, cluster: str) -> Ranges:
-    """Pure. ``networks`` is the engine's list, ``routes`` the text of ``/proc/net/route``."""
+    """Collect the ranges in use from the engine's list of ``networks`` and the text of ``/proc/net/route``. Pure."""
     from orchestrator.kubelet.runtime.docker.pod_network import named
     from orchestrator.proxy.nftables.bridges import routes_of
 

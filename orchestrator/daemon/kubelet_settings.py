@@ -1,7 +1,7 @@
-"""Reads the section ``kubelet`` of the configuration file. Its names are those of KubeletConfiguration, if it has any.
+"""Reads the section ``kubelet`` of the configuration file. Settings use KubeletConfiguration's names where it has one.
 
-The section applies to all nodes. ``nodes`` in it has further settings by the name of a node, whose mappings are merged
-with those for all.
+The section applies to all nodes. Its key ``nodes`` holds further settings for each node name; mappings there are merged
+with the common ones.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ BY_NAME = "nodes"
 EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 RESERVABLE = ("cpu", "memory", "ephemeral-storage")
 NAMESPACED_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.", "net.")
-"""All others would change the whole machine."""
+"""The prefixes of the sysctls that a node may allow. Any other sysctl would change the whole machine."""
 MAX_SHUTDOWN_SECONDS = 600
 """The most time that a daemon gives its pods when it stops."""
 
@@ -56,7 +56,7 @@ def _resolved(section: Section, folder: Path) -> Section:
 
 
 def settings_of(section: Section, node: str = "") -> NodeSettings:
-    """The settings of one node; without a name, those for all. Raises ``ConfigError``."""
+    """The settings of one node, or without a name the settings common to all nodes. Raises ``ConfigError``."""
     values = _values({name: value for name, value in section.items() if name != BY_NAME}, "kubelet")
     place, own = f"kubelet.{BY_NAME}.{node}" if node else "kubelet", section.get(BY_NAME, {}).get(node, {})
     for name, value in _values(own, place).items():
@@ -184,7 +184,7 @@ def _threshold(text: str) -> Threshold:
         return Threshold(_quantity(text).value())
     if not text[:-1].replace(".", "", 1).isdecimal() or float(text[:-1]) > 100:
         raise ValueError(f"expected 0% to 100%, found {text!r}")
-    return Threshold(percent=float(text[:-1]) % 100)  # As in Kubernetes, 100% turns it off too.
+    return Threshold(percent=float(text[:-1]) % 100)  # As in Kubernetes, 100% disables the threshold, like 0%.
 
 
 def _label(key: Any, value: Any) -> None:

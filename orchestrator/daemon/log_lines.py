@@ -6,9 +6,10 @@ import os
 
 
 class LogLines:
-    """A logger for structlog. ``descriptor`` is an open file.
+    """A structlog logger that writes to the open file ``descriptor`` and ignores write errors.
 
-    An exception from here would end whatever reports a failure, such as the supervisor of the store on the same disk.
+    An exception would crash the code that is logging a failure, such as the supervisor of a store on the same full
+    disk.
     """
 
     def __init__(self, descriptor: int) -> None:
@@ -16,7 +17,7 @@ class LogLines:
         self._missing = 0
 
     def __call__(self, *args: object) -> LogLines:
-        """structlog asks for a logger for each name."""
+        """Act as structlog's logger factory: return this logger for every name."""
         return self
 
     def msg(self, message: str) -> None:

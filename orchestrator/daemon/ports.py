@@ -9,7 +9,7 @@ from collections.abc import Collection
 from itertools import islice
 
 PORTS = range(10_000, 30_000)
-"""Below the NodePorts and the ports that Linux, macOS and Windows give to outgoing connections and to port 0."""
+"""The ports to choose from. They lie below the NodePorts and the ephemeral ports of Linux, macOS and Windows."""
 TRIES = 100
 
 

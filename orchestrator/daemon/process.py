@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 GRACE_SECONDS = 600.0
 """The most time that pods get to end. ``podium down`` has a lower limit of its own."""
 SIGNALS_SECONDS = 0.5
-"""Time until all members have noticed that they should stop."""
+"""How long to wait for the other members on this machine to notice their stop signals."""
 POLL_SECONDS = 0.1
 SWITCH_SECONDS = 2e-5
 """How long a busy event loop may keep the log's thread from running. The default of 5 ms delays every commit."""
@@ -76,15 +76,19 @@ def run(config: ClusterConfig, ready: int | None = None) -> int:
 
 
 def tune() -> None:
-    """Settings of a process that runs a cluster and little else. An embedder decides for itself."""
+    """Tune the interpreter, umask and file limit of a process dedicated to a cluster. Embedders choose their own."""
     sys.setswitchinterval(SWITCH_SECONDS)
     DEDICATED.busy()
-    os.umask(0o022)  # containers enter the directories of their volumes as other users; what is secret has its own mode
+    # Containers must be able to enter volume directories as other users. Secret files get their own mode.
+    os.umask(0o022)
     _allow_many_files()
 
 
 def _allow_many_files() -> None:
-    """Each connection and each pod takes a file. The usual limit of 1,024 is meant for programs that use ``select``."""
+    """Raise the limit of open files, because each connection and each pod needs a file descriptor.
+
+    The usual limit of 1,024 is meant for programs that use ``select``.
+    """
     highest = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     with suppress(OSError, ValueError):
         resource.setrlimit(resource.RLIMIT_NOFILE, (highest, highest))

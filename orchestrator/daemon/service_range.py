@@ -18,14 +18,17 @@ from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.errors import StartError
 
 FILE = "service-range"
-"""The file in the data directory that keeps the choice. Services have their addresses for good."""
+"""The file in the data directory that stores the chosen range, because the addresses of Services never change."""
 DEFAULT = next(str(field.default) for field in fields(ClusterConfig) if field.name == "service_cidr")
 OTHERS = ipaddress.IPv4Network("10.80.0.0/12")
 PREFIX = 18
 """The prefix length that splits a /12 range into 64 networks. The search for a free network begins at a position
 derived from the data directory, because clusters that start at the same time would otherwise all take the first."""
 LOOPBACK = ipaddress.IPv4Network("127.96.0.0/12")
-"""Always local, so a daemon that may not change routes uses it. Programs of this machine reach Services there."""
+"""The Service range of a daemon that may not change routes.
+
+Loopback addresses need no route, and programs on this machine can reach Services at them.
+"""
 CONTAINED = ipaddress.IPv4Network("10.160.0.0/11")
 """A daemon on Docker that may not change routes takes one network of this range for Services and pods.
 
@@ -52,7 +55,7 @@ def with_own_range(config: ClusterConfig, is_local: Callable[[str], bool] | None
     if path.exists():
         return replace(config, service_cidr=path.read_text().strip())
     if (config.data_dir / "store").exists():
-        return config  # a data directory of a version that did not choose a range
+        return config  # An older version, which chose no range, created this data directory.
     owner = str(config.data_dir)
     if config.kernel:
         found = next(_free(owner, is_local or is_local_address), None)
@@ -82,7 +85,9 @@ def _contain(config: ClusterConfig, data_dir: Path) -> str | None:
 
 
 def _contain_configured(config: ClusterConfig, data_dir: Path) -> None:
-    """The network container gets a configured range if the neighbouring one of the same size is free too, for pods."""
+    """Use the network container for a configured Service range, if that range and the adjacent one of the same size,
+    which pods need, are both free.
+    """
     if config.service_ipv6 is not None or is_contained(config):
         return
     services = ipaddress.IPv4Network(config.service_cidr)
@@ -148,7 +153,10 @@ def _keep(path: Path, text: str) -> None:
 
 
 def is_local_address(address: str) -> bool:
-    """Whether a program of this machine can listen on ``address``: a cluster's local route makes its range so."""
+    """Whether this machine can bind ``address``.
+
+    That is true of all Service addresses for which a cluster has added a local route.
+    """
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         try:
             probe.bind((address, 0))

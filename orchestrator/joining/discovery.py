@@ -17,7 +17,7 @@ from orchestrator.joining.errors import JoinError, NoAnswer
 ANSWER_SECONDS = 10.0
 MAX_DOCUMENT_BYTES = 64 * 1024
 MAX_SKEW_SECONDS = 300.0
-"""Certificates are valid from this long before they are signed."""
+"""The largest accepted clock difference to the server. Certificates are backdated by this much."""
 
 
 def discover_first(urls: Sequence[str], wanted: str) -> tuple[str, Cluster]:
@@ -61,7 +61,7 @@ def check_clock(ahead: float) -> None:
 
 
 def _read(url: str, tls: ssl.SSLContext) -> tuple[Cluster, float | None]:
-    """The document and the server's time."""
+    """Fetch the server's description of its cluster. Returns the description and the server's time."""
     parts = urlsplit(url)
     assert parts.hostname, "the command has checked it"
     connection = http.client.HTTPSConnection(parts.hostname, parts.port or 443, timeout=ANSWER_SECONDS, context=tls)

@@ -144,7 +144,7 @@ class JoinedNode:
         return child(make, name=name, mailbox=EVENTS_MAILBOX, backoff=RESTART_BACKOFF)
 
     def _port_authority(self) -> certs.Pair:
-        """Signs the certificate of the kubelet's port. The Node object names it."""
+        """Load or create the CA that signs the kubelet's serving certificate. The Node object publishes this CA."""
         found = certs.Pair.load(self._folder, AUTHORITY)
         if found is None:
             found = certs.make_ca(datetime.now(UTC), f"kubelet of {self._membership.name}")

@@ -20,7 +20,10 @@ class Look(Tell):
 
 
 class Presence(Actor):
-    """Calls ``leave`` once if the API server says that the node was removed. An absent server changes nothing."""
+    """Calls ``leave`` once if the API server says that the node was removed.
+
+    An unreachable server does not count as a removal.
+    """
 
     def __init__(self, client: Client, node: str, leave: Callable[[], None]) -> None:
         self._client = client
@@ -41,5 +44,5 @@ class Presence(Actor):
                 self._leave()
                 return
         except TransportError:
-            pass  # The kubelet reports that the server is away.
+            pass  # The kubelet already reports an unreachable API server.
         self.context.send_after(LOOK_SECONDS, Look())

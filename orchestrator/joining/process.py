@@ -86,6 +86,6 @@ async def serve(data_dir: Path, ready: int | None, began: float) -> None:
 
 
 def joined(made: DaemonRecord, name: str, seconds: float) -> str:
-    """The line that a person reads when the node has started."""
+    """The message that is shown to the user when the node has started."""
     note = f" ({made.runtime_note})" if made.runtime_note else ""
     return f"Node {name} has joined {made.url} in {duration(seconds)} · {made.runtime} runtime{note}"

@@ -38,7 +38,7 @@ class Membership(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def read(data_dir: Path) -> Membership | None:
-    """None: this machine has not joined a cluster with this directory."""
+    """Read the stored membership; None if this machine has not joined a cluster with this data directory."""
     path = data_dir / FOLDER / "node.json"
     return msgspec.json.decode(path.read_bytes(), type=Membership) if path.exists() else None
 
@@ -65,9 +65,9 @@ def access(data_dir: Path, membership: Membership) -> Access:
 
 
 def applied(config: ClusterConfig, membership: Membership) -> ClusterConfig:
-    """``config`` with what the cluster decides about the node.
+    """``config`` with the node's name, address, address ranges and cluster domain from ``membership``.
 
-    The node has IPv6 addresses if the cluster had them when it joined, and the machine can.
+    The node is dual-stack if the cluster was when the node joined, and this machine supports IPv6.
     """
     services, pods = membership.cluster.service_cidr, membership.pod_cidr
     if "," not in pods or not has_ipv6():

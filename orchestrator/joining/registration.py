@@ -25,9 +25,9 @@ log = Log(name="orchestrator.joining")
 async def settled(
     client: Client, data_dir: Path, membership: Membership, annotations: dict[str, str], clock: Clock
 ) -> Membership:
-    """The membership with the addresses for pods. Raises ``JoinError``.
+    """Register the Node, and return the membership with its pod CIDR. Raises ``JoinError``.
 
-    A machine that has them starts without the server, and its pods go on.
+    A machine that already knows its pod CIDR starts even if the API server is unreachable, so its pods keep running.
     """
     try:
         node = await _registered(client, membership, annotations)
@@ -50,7 +50,7 @@ async def settled(
 
 
 async def _registered(client: Client, membership: Membership, annotations: dict[str, str]) -> Object:
-    """The Node. The kubelet adds everything else to it."""
+    """Create a minimal Node, or update the annotations of the existing one. The kubelet fills in the rest."""
     metadata: Object = {"name": membership.name, "labels": membership.labels, "annotations": annotations}
     spec: Object = {"taints": membership.taints} if membership.taints else {}
     if membership.pod_cidr:

@@ -11,7 +11,7 @@ from orchestrator.client.protocol import ApiRequest, Response
 
 
 class ApiRelay(Actor):
-    """Every request is made with the node's own rights, whoever its identity names."""
+    """Forwards requests with the node's own credentials, regardless of the identity that a request carries."""
 
     def __init__(self, client: Client) -> None:
         self._client = client

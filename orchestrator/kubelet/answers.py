@@ -42,7 +42,7 @@ class Answers(NamedTuple):
     images: ImageCollector | None
 
     async def answer(self, question: Question, now: float) -> Any:
-        """The reply of the kubelet's handler."""
+        """Compute the reply to ``question``, which the kubelet's message handler returns."""
         context, runtime = self.context, self.runtime
         match question:
             case PodStats(uid=uid):
@@ -64,7 +64,7 @@ class Answers(NamedTuple):
                 assert_never(question)
 
     async def _soon(self, usage: Coroutine[Any, Any, Any]) -> Any:
-        """A runtime that waits must not delay the heartbeats."""
+        """Await ``usage``, in a background task if runtime calls take time, so that heartbeats are not delayed."""
         return self.context.later(usage, "usage") if self.runtime.waits else await usage
 
     def _own_uid(self, uid: str) -> str:

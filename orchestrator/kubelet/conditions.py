@@ -64,7 +64,8 @@ def _condition(kind: str, finding: Finding, before: Object | None, moment: str, 
         condition["reason"] = reason
     if message:
         condition["message"] = message
-    condition["lastProbeTime"] = None  # last, as the server would add it: the stored bytes then equal the written ones
+    # The API server would add this key last. The same order makes the stored bytes equal the written ones.
+    condition["lastProbeTime"] = None
     return condition
 
 

@@ -14,10 +14,12 @@ SELINUX_PARTS = ("user", "role", "type", "level")
 
 
 def confinement_of(security: Object, profiles: Path) -> Confinement:
-    """``security`` is the effective security context. ``profiles`` holds the files of seccomp profiles by name.
+    """Read the profiles from a container's effective security context, ``security``.
 
-    Without a seccomp profile the default of the runtime applies, as on a kubelet with ``seccompDefault``.
-    Raises ``RuntimeFailure`` for a missing profile.
+    ``profiles`` holds the files of seccomp profiles by name.
+
+    Without a seccomp profile the default of the runtime applies, as on a kubelet with ``seccompDefault``. Raises
+    ``RuntimeFailure`` for a missing profile.
     """
     seccomp, apparmor = security.get("seccompProfile") or {}, security.get("appArmorProfile") or {}
     selinux = security.get("seLinuxOptions") or {}

@@ -23,7 +23,8 @@ class Disks(Protocol):
 async def over_limit(pod: Pod, observed: Observed, runtime: object, materials: object) -> str:
     """Why a pod must be evicted; empty if it keeps its limits. Raises ``RuntimeFailure``.
 
-    Each container has its own limit, and all of them with the pod's ``emptyDir`` volumes have the sum.
+    Each container is checked against its own limit. The total of the containers and the ``emptyDir`` volumes is checked
+    against the sum of the limits.
     """
     limits = {
         one.name: Quantity.parse(str(one.resources.limits[RESOURCE]))
@@ -44,7 +45,7 @@ async def over_limit(pod: Pod, observed: Observed, runtime: object, materials: o
 
 
 def _limit_of_pod(pod: Pod, limits: dict[str, Quantity]) -> Quantity:
-    """The sum for the containers that run together, or more if an init container has more."""
+    """The sum of the limits of containers that run together, or the largest init container's limit if higher."""
     alone = {one.name for one in pod.init_containers() if not is_sidecar(one)}
     together = [limit for name, limit in limits.items() if name not in alone]
     total = sum(together[1:], together[0]) if together else Quantity.of(0)

@@ -17,10 +17,13 @@ from orchestrator.kubelet.status_writer import StatusWriter
 from orchestrator.kubelet.terminations import Terminations
 
 MAX_ROUNDS = 32
-"""Plans in a row for one pod. Then it waits ``PAUSE_SECONDS``, so that a pod that never settles cannot block others."""
+"""The most consecutive plans for one pod.
+
+The pod then waits ``PAUSE_SECONDS``, so that a pod that never settles cannot block others.
+"""
 PAUSE_SECONDS = 1.0
 RETRY_SECONDS = 5.0
-"""Delay before the next look at a pod of which the runtime could not tell the state."""
+"""The delay before a pod is observed again after the runtime failed to report its state."""
 
 log = Log(name="orchestrator.kubelet")
 

@@ -114,7 +114,7 @@ def _env_from(source: Object, found: Found, namespace: str) -> dict[str, str]:
             return {}
         raise _missing(kind, reference["name"], namespace)
     prefix = source.get("prefix") or ""
-    data = data_of(kind, {"data": obj.get("data")})  # binaryData gives no variables
+    data = data_of(kind, {"data": obj.get("data")})  # ``envFrom`` ignores ``binaryData``.
     return {prefix + key: data[key].decode(errors="replace") for key in sorted(data)}
 
 

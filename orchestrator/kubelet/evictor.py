@@ -1,4 +1,6 @@
-"""Relieves a machine that runs out of memory, disk space or process ids: garbage goes first, then one pod at a time."""
+"""Relieves a machine that runs out of memory, disk space or process ids: collects garbage first, then evicts one pod at
+a time.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +37,10 @@ log = Log(name="orchestrator.kubelet")
 
 
 class Evictor:
-    """A part of the kubelet's actor. Without a machine of its own, a node has no pressure."""
+    """Detects node pressure and chooses pods to evict, within the kubelet's actor.
+
+    A node whose machine cannot be measured never has pressure.
+    """
 
     def __init__(
         self,
@@ -52,7 +57,7 @@ class Evictor:
         self._images = images
         self._seen: dict[str, float] = {}
         self.pressure: frozenset[str] = frozenset()
-        """The conditions of the Node that are true."""
+        """The pressure conditions of the Node, such as MemoryPressure, that are currently true."""
 
     async def check(self, records: Collection[Record]) -> tuple[Record, Verdict] | None:
         """Update ``pressure`` and choose the pod to evict, if there is one. Raises ``RuntimeFailure``."""
@@ -85,7 +90,7 @@ class Evictor:
         if any(signal.startswith("imagefs.") for signal in thresholds):
             readings |= disk_readings("imagefs", usage.disk if self._images is None else await self._images.disk())
         if (available := usage.memory_available_bytes) is not None:
-            if size:  # The node is a part of the machine, and either can run out.
+            if size:  # The node has a configured share of the machine's memory. Either can run out.
                 available = min(available, max(size - sum((await self._used(MEMORY, ())).values()), 0))
             readings[MEMORY_AVAILABLE] = Reading(available, size or usage.memory_capacity_bytes)
         if PIDS_AVAILABLE in thresholds and (ids := process_ids()) is not None:
@@ -93,7 +98,7 @@ class Evictor:
         return [*shortages(readings, thresholds)]
 
     async def _reclaim(self, records: Collection[Record]) -> bool:
-        """Delete what ended pods have left, then unused images. Returns whether there was anything."""
+        """Delete the remains of ended pods, then unused images. Returns whether anything was deleted."""
         removed = await remove_remains(records, self._runtime, self._materials)
         return (self._images is not None and await self._images.delete_unused(records)) or removed
 

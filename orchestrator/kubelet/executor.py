@@ -36,8 +36,10 @@ PRESENT = 'Container image "{}" already present on machine'
 HOOK_SECONDS = 120.0
 """Timeout of a postStart hook."""
 MAX_SANDBOXES = 5
-"""Sandboxes of a node that may use or await the runtime's slots for starts. If all waited there, no container of a
-burst of pods would start before the last sandbox."""
+"""The most sandboxes of a node that may hold or wait for one of the runtime's start slots.
+
+Without this limit, a burst of pods would start all of its sandboxes before its first container.
+"""
 
 STARTS = (action.PrepareVolumes, action.CreateSandbox, action.RunContainer)
 UNBOUNDED = contextlib.nullcontext()
@@ -265,7 +267,10 @@ class Executor:
         return image_id
 
     def _next_attempt(self, record: Record, container: Container, attempt: int) -> Memory | None:
-        """Reset the notes for a new attempt. A first attempt without hook and failure needs none and returns None."""
+        """Reset and return the kubelet's notes (``Memory``) on a container for a new attempt.
+
+        Returns None for a first attempt that has no postStart hook and no notes yet.
+        """
         hook = container.lifecycle is not None and container.lifecycle.post_start is not None
         if attempt == 0 and not hook and container.name not in record.observed.memory:
             return None

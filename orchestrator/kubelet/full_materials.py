@@ -96,7 +96,8 @@ class FullMaterials:
         domain = self._config.cluster_domain
         resolver = resolver_of(pod, self._config.cluster_dns, domain, of_node)
         config = self._config
-        # Not at ::1: a client of "localhost" tries it first, and many programs listen at IPv4 addresses alone.
+        # Host ports do not listen on ::1, because clients of "localhost" try it first and many programs listen only on
+        # IPv4.
         addresses = dict.fromkeys((config.address, *((LOOPBACK,) if config.first else ()), config.ipv6))
         return sandbox_config(
             pod,
@@ -274,7 +275,7 @@ class FullMaterials:
             claim = (volume.get("persistentVolumeClaim") or {}).get("claimName") or ""
             if "ephemeral" in volume:
                 claim = f"{record.name}-{volume['name']}"
-            with suppress(OSError, RuntimeFailure):  # it is being removed
+            with suppress(OSError, RuntimeFailure):  # The volume may be in the middle of its removal.
                 if claim:
                     disk = await self._volumes.usage(record.pod(), spec, volume)
                     found.append(VolumeUsage(record.uid, volume["name"], record.namespace, claim, disk))

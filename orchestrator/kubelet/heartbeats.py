@@ -1,4 +1,4 @@
-"""The heartbeat timers of a process: one for all nodes in the same slot."""
+"""The heartbeat timers of a process. Nodes that renew their leases in the same second (a slot) share one timer."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ class _Slot:
 class Heartbeats:
     """Sends ``Heartbeat`` to the kubelets of each slot every ten seconds, without drift.
 
-    All kubelets of a process share it. It runs in the context of its creator, so that a message does not carry the
-    trace of the kubelet that armed the timer.
+    All kubelets of a process share one instance. Its timers run in the ``contextvars`` context of its creator, so that
+    a message does not carry the trace of the kubelet that armed the timer.
     """
 
     __slots__ = ("_clock", "_context", "_slots")

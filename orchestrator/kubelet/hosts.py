@@ -19,7 +19,11 @@ fe00::2\tip6-allrouters
 
 
 def hosts_text(config: SandboxConfig, ip: str, of_node: str, ipv6: str = "") -> str:
-    """``of_node`` is the file of the node, which pods in its network extend. ``ipv6`` is the pod's second address."""
+    """The text of a pod's ``/etc/hosts``.
+
+    Pods with ``hostNetwork`` extend ``of_node``, the text of the node's own file. ``ipv6`` is the address of a
+    dual-stack pod in addition to ``ip``.
+    """
     if config.host_network:
         return NODE_HEADER + of_node + _aliases(config)
     hostname = config.hostname or config.name

@@ -74,7 +74,7 @@ if TYPE_CHECKING:
 REFRESH_SECONDS = 10.0
 """Interval of ``Upkeep``."""
 MAX_STEP_BACK_SECONDS = 2.0
-"""By how much the wall clock may be set back without consequences: restarts and probes are late by as much."""
+"""The largest backward step of the wall clock that the kubelet ignores. Restarts and probes are late by that step."""
 WAIT_SECONDS = 0.5
 """While heartbeats get no reply from the API server, opening a watch is postponed in steps of this length."""
 HURRY_SECONDS = 0.5
@@ -102,7 +102,7 @@ class Kubelet(Reflector):
     the process share ``registrations`` and ``heartbeats``. ``clock`` defaults to the system's."""
 
     backoff_max_seconds = 10.0
-    """Applies to the back-off of registrations too."""
+    """The longest back-off, also between attempts to register the node."""
 
     # Few nodes use these attributes. As class-level defaults they cost the other nodes no memory.
     _manifests: Manifests | None = None
@@ -145,7 +145,7 @@ class Kubelet(Reflector):
         self._stop_by: float | None = None
         self._node: NodeKeeper
         self._reporting: asyncio.Task[None]
-        # Tells the API server that the node shuts down.
+        # This task tells the API server that the node shuts down.
         self._unchecked: list[Record] = []
         """New pods that may not fit the node."""
         self._resizing = False
@@ -279,8 +279,11 @@ class Kubelet(Reflector):
     # The Node and Lease objects
 
     def _is_remote(self) -> bool:
-        """Whether requests can take until their timeout. Then the handler does not wait for them, because containers
-        have to be restarted and probed while the API server is away."""
+        """Whether API requests can hang until their timeout.
+
+        If so, the message handler does not await them, because containers must be restarted and probed while the API
+        server is unreachable.
+        """
         return self._runtime.waits and self._client.transport.may_fall_silent
 
     async def _register(self) -> None:
@@ -462,7 +465,10 @@ class Kubelet(Reflector):
         return self._admit(record)
 
     def _admit(self, record: Record) -> Record | None:
-        """Take a pod that is new to this kubelet. One that may not run here fails. None for a mirror pod."""
+        """Admit a pod that is new to this kubelet, or fail it if it may not run here.
+
+        Returns its record, or None for a mirror pod.
+        """
         pod = record.pod()
         if not record.static and CONFIG_MIRROR in (pod.metadata.annotations or ()):
             self._static_pods().mirrors.seen(record)

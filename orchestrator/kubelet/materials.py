@@ -14,11 +14,14 @@ from orchestrator.kubelet.record import Record
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, FindLogins, Role, Sandbox, SandboxConfig
 
 MAX_QUANTITIES = 1024
-"""Parsed memory limits. Most containers have one of a few."""
+"""The number of parsed memory limits to cache. Most containers use one of a few values."""
 
 
 class Materials(Protocol):
-    """Methods raise ``RuntimeFailure`` (FailedMount, CreateContainerConfigError) if something is missing."""
+    """Provides a pod's volumes and the configuration of its sandbox and containers.
+
+    Methods raise ``RuntimeFailure`` (FailedMount, CreateContainerConfigError) if something is missing.
+    """
 
     def expire(self) -> None:
         """Forget cached objects: a new pod must see every change from before its creation."""
@@ -50,28 +53,28 @@ class Materials(Protocol):
 
 @runtime_checkable
 class Claims(Protocol):
-    """Materials with volumes on this machine."""
+    """The extra methods of a ``Materials`` whose volumes are real directories on this machine."""
 
     async def claims(self, record: Record) -> list[VolumeUsage]:
-        """The claimed volumes of a pod that are mounted."""
+        """The usage of the pod's mounted PersistentVolumeClaims."""
 
     async def local_bytes(self, pod_uid: str) -> int:
         """The disk space of the volumes that end with a pod."""
 
     async def open(self) -> None:
-        """The kubelet starts: look for drivers of volumes."""
+        """Begin to look for volume drivers. The kubelet calls this when it starts."""
 
     async def close(self) -> None: ...
 
 
 @runtime_checkable
 class Devices(Protocol):
-    """Materials with the devices of this machine."""
+    """The extra methods of a ``Materials`` that gives devices of this machine to containers."""
 
     devices: DevicePlugins | None
 
     async def release(self, pod_uid: str) -> None:
-        """The containers of the pod have ended."""
+        """Unmount the pod's volumes and free its devices, after its containers have ended."""
 
 
 def role_of(pod: Pod, container: Container) -> Role:

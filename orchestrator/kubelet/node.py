@@ -35,7 +35,7 @@ class NodeConfig(msgspec.Struct, frozen=True):
     name: str
     address: str = "127.0.0.1"
     ipv6: str = ""
-    """The second address, in clusters with two IP families."""
+    """The IPv6 address, in dual-stack clusters."""
     labels: dict[str, str] = {}
     annotations: dict[str, str] = {}
     taints: tuple[Object, ...] = ()
@@ -53,12 +53,15 @@ class NodeConfig(msgspec.Struct, frozen=True):
     cluster_dns: tuple[str, ...] = ()
     cluster_domain: str = "cluster.local"
     first: bool = True
-    """Whether host ports answer on 127.0.0.1 too, which all nodes of a machine share."""
+    """Whether host ports also listen on 127.0.0.1.
+
+    The nodes of a machine share that address, so only the first uses it.
+    """
     provider_id: str = ""
     adopted: bool = False
     """Whether somebody else created the Node. Its size, addresses and labels are then kept."""
     heartbeat_slots: int = HEARTBEAT_SLOTS
-    """How many slots the cluster uses, beginning with the first."""
+    """The number of heartbeat slots that the cluster uses, counted from slot 0."""
 
 
 def capacity(config: NodeConfig, machine: Machine) -> dict[str, str]:
@@ -93,8 +96,10 @@ def place_of(config: NodeConfig, machine: Machine, pod: Pod, sandbox: Sandbox | 
 
 
 def _for_pods(settings: NodeSettings, machine: Machine) -> tuple[int, int, int]:
-    """CPU, memory and disk space without what is reserved and what evictions keep free; by default a tenth of the
-    disk."""
+    """The allocatable CPU, memory and disk space: capacity minus reservations and eviction thresholds.
+
+    With the default disk threshold, a tenth of the disk is subtracted.
+    """
     cpu, memory = settings.cpu_millis or machine.cpu_millis, settings.memory_bytes or machine.memory_bytes
     memory -= settings.reserved_memory_bytes + settings.eviction_hard[MEMORY_AVAILABLE].of(memory)
     disk, free = machine.storage_bytes, settings.eviction_hard[DISK_AVAILABLE]
@@ -156,7 +161,8 @@ def node_status(
 ) -> Object:
     """The node's status. Transition times and extended resources are kept from ``before``, the current status.
 
-    ``problem`` is why the node is not ready; "" if it is. ``pressure`` has the true conditions of pressure."""
+    ``problem`` is why the node is not ready; "" if it is. ``pressure`` names the pressure conditions that are true.
+    """
     before = before or {}
     extended = {name: amount for name, amount in (before.get("capacity") or {}).items() if "/" in name}
     status: Object = {

@@ -57,7 +57,7 @@ async def _ask(helper: str, registry: str) -> list[Login]:
         if program.returncode is None:
             program.kill()
     if program.returncode:
-        return []  # It has none for this registry.
+        return []  # The helper has no credentials for this registry.
     answer: dict[str, Any] = json.loads(output)
     username, secret = str(answer["Username"]), str(answer["Secret"])
     return [Login("", "", secret) if username == TOKEN else Login(username, secret)]

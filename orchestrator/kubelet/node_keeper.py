@@ -51,7 +51,7 @@ class NodeKeeper:
         self._clock = clock
         self._leased = False
         self._problem = ""
-        # What the node's status says of the runtime.
+        # The runtime's problem as last written to the node's status.
         self._renewed = clock.monotonic()
         self._unreached = False
         # Whether a heartbeat got no reply since the last one that succeeded.
@@ -59,7 +59,7 @@ class NodeKeeper:
         """Whether the last heartbeat got no reply from the API server."""
         self.devices: DevicePlugins | None = None
         self.pressure: frozenset[str] = frozenset()
-        """The conditions of pressure that are true."""
+        """The pressure conditions, such as MemoryPressure, that are currently true."""
         self._shown_pressure = self.pressure
         # The pressure conditions that were last written to the node's status.
         self.shutting_down = False
@@ -79,7 +79,7 @@ class NodeKeeper:
         self.uid = intern(held["metadata"]["uid"])
 
     async def _create(self, node: dict[str, Any]) -> dict[str, Any] | None:
-        """The created Node; None if there is one."""
+        """Create the Node and return it; None if it already exists."""
         try:
             return await self._client.create(NODES, node)
         except StatusError as refusal:
@@ -88,7 +88,7 @@ class NodeKeeper:
             return None
 
     async def _take_over(self, wanted: dict[str, str]) -> dict[str, Any]:
-        """The existing Node, with this node's labels. Those that its creator chose stay."""
+        """Add the ``wanted`` labels to the existing Node and return it. An adopted Node keeps its existing labels."""
         held = await self._client.get(NODES, self.config.name)
         present = held["metadata"].get("labels") or {}
         chosen = present if self.config.adopted else {}

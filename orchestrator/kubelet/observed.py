@@ -55,7 +55,7 @@ class Memory(msgspec.Struct, gc=False):
     unhealthy: str = ""
     """Why the container must be restarted; empty if it need not."""
     next_attempt: int = 0
-    """The number of the next attempt if the runtime has none any more."""
+    """The attempt number to use next if all earlier attempts were removed from the runtime."""
     reported: int = -1
     """The attempt for which a BackOff Event was recorded."""
 
@@ -87,7 +87,7 @@ class Observed(msgspec.Struct, gc=False):
     gone: bool = False
     """The API object no longer exists."""
     resize: Resize | None = None
-    """Set while the containers have, or were granted, something else than the spec asks for."""
+    """The state of an unfinished in-place resize; None if the containers have the resources in the spec."""
     stop_by: float | None = None
     """When the pod must have ended because its node stops. It stays in the API and runs again at the next start."""
 

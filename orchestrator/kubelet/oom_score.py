@@ -36,7 +36,7 @@ def oom_score(pod: Pod, container: Container, capacity_bytes: int) -> int:
 
 
 def _share(pod: Pod) -> int:
-    """A container's part of the memory that the pod as a whole requests beyond the sum of its containers."""
+    """Each container's equal share of the pod-level memory request that exceeds the sum of the containers' requests."""
     whole = _requested(pod.spec.resources)
     if not whole:
         return 0

@@ -23,7 +23,7 @@ from orchestrator.kubelet.resize import Sizes, requested, sizes, units
 from orchestrator.kubelet.settings import CRITICAL_PRIORITY
 
 FRESH_SECONDS = 10.0
-"""Maximum age of the Node with which pods are admitted. A pod is rejected only with a current one."""
+"""The maximum age of the cached Node that is used to admit pods. A pod is rejected only after a fresh read."""
 
 log = Log(name="orchestrator.kubelet")
 

@@ -70,7 +70,7 @@ def plan_pod(pod: Pod, observed: Observed, now: float) -> Plan:
 
 
 def _plan_reset(source: RuntimeContainer, observed: Observed, now: float, steps: _Steps) -> None:
-    """Kill and remove all containers, after the back-off of the one that asked for it."""
+    """Kill and remove all containers, after the back-off of ``source``, whose exit triggered the pod's restart."""
     due = restart_at(observed.memory.get(source.name), source)
     if now < due:
         steps.at(due)
@@ -169,7 +169,7 @@ def _plan_container(
 
 
 def _first_attempt(pod: Pod, container: Container, observed: Observed) -> int:
-    """The attempt of a container that the runtime does not have: restarts are counted across reboots."""
+    """The attempt number for a container that is not in the runtime. The restart count continues across reboots."""
     memory = observed.memory.get(container.name)
     if memory is not None and memory.next_attempt:
         return memory.next_attempt
@@ -189,7 +189,7 @@ def _run(container: Container, observed: Observed, now: float, steps: _Steps, at
 def _restart(pod: Pod, container: Container, observed: Observed, now: float, steps: _Steps, *, init: bool) -> None:
     seen = observed.containers[container.name]
     memory = observed.memory.get(container.name)
-    # The policy also decides if the kubelet stopped the container for a changed image or a failed probe.
+    # The restart policy applies even if the kubelet stopped the container for a changed image or a failed probe.
     if not restarts(pod, container, seen.exit_code, init=init):
         return
     due = restart_at(memory, seen)

@@ -35,7 +35,7 @@ class Reading(NamedTuple):
 
 
 class Shortage(NamedTuple):
-    """``condition`` is that of the Node."""
+    """A resource that is below its eviction threshold. ``condition`` is the Node condition that this causes."""
 
     condition: str
     resource: str
@@ -51,7 +51,10 @@ class Candidate(NamedTuple):
 
 
 def disk_readings(name: str, disk: Disk | None) -> dict[str, Reading]:
-    """The signals of the file system ``nodefs`` or ``imagefs``. Some have no fixed number of inodes."""
+    """The eviction signals of ``nodefs`` or ``imagefs``.
+
+    A file system without a fixed inode count has no inode signal.
+    """
     if disk is None:
         return {}
     inodes = {f"{name}.inodesFree": Reading(disk.free_inodes, disk.inodes)} if disk.inodes else {}

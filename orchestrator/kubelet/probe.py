@@ -84,7 +84,7 @@ def begin(container: Container, started_at: float, *, ready: bool = False, start
 
 
 def only_readiness(probing: Probing) -> Probing:
-    """The state without the other probes."""
+    """``probing`` with only its readiness probe."""
     rounds = tuple([one for one in probing.rounds if one.kind is Kind.READINESS])
     return probing if len(rounds) == len(probing.rounds) else msgspec.structs.replace(probing, rounds=rounds)
 

@@ -17,7 +17,7 @@ class Answer(msgspec.Struct, frozen=True):
     success: bool
     message: str = ""
     warning: str = ""
-    """What a user should know of a success."""
+    """A warning for the user about a probe that succeeded."""
     until: float = 0.0
     """Unix seconds until which a success is guaranteed, unless the runtime reports a change."""
 

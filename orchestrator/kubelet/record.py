@@ -61,15 +61,17 @@ class Record:
         self.uid, self.namespace, self.name = intern(meta.uid), intern(meta.namespace), intern(meta.name)
         self.observed = Observed(start_time=self._pod.start_time() or now)
         self.needs_object: bool | None = None
-        """Whether the node's ``Materials`` read the whole object; None: not asked since the pod has changed."""
+        """Whether the node's ``Materials`` need the whole object; None if they were not asked since the pod last
+        changed.
+        """
         self.working = False
-        """A task drives it."""
+        """Whether a task is currently driving the pod."""
         self.again = False
-        """Something changed while it was driven."""
+        """Whether something changed while the pod was being driven."""
         self.conflicted = False
         """A status write was refused because the object is newer. Its watch event will follow."""
         self.finished = False
-        """Nothing of it is left on this node: only the API object remains to be deleted."""
+        """Whether the pod is gone from this node, so that only its API object remains to be deleted."""
         self.final: bytes | None = None
         """The last status of a pod that is being deleted."""
         self.wake_at: float | None = None
@@ -116,7 +118,7 @@ class Record:
         return True
 
     def written(self, status: bytes, revision: int) -> None:
-        """The status was written, so its watch event brings nothing new."""
+        """Record a successful status write, so that its watch event is not treated as a change."""
         if revision > self.revision:
             self.status, self.revision = status, revision
         self._pod = None

@@ -26,13 +26,15 @@ DEFERRED, INFEASIBLE, ERROR = "Deferred", "Infeasible", "Error"
 COMPUTE = ("cpu", "memory")
 NOTHING = Resources()
 WHOLE = ""
-"""Stands for the pod among the names of its containers."""
+"""The key for pod-level resources in ``Sizes``, whose other keys are container names."""
 
 replace = msgspec.structs.replace
 
 Sizes = dict[str, Resources]
-"""The resources of each container, by its name, with the limits of the pod where it has none. Those of the pod itself,
-if it has any, are at ``WHOLE``."""
+"""The resources of each container by name.
+
+A container inherits the pod's limits that it does not set. The pod-level resources, if any, have the key ``WHOLE``.
+"""
 
 
 class Finding(msgspec.Struct, frozen=True):
@@ -85,7 +87,7 @@ def own(container: Container, resources: Resources | None) -> Resources | None:
 
 
 def _plain(resources: Resources | None) -> Resources:
-    """Without empty parts, so that equal resources are equal."""
+    """``resources`` with empty requests or limits replaced by None, so that equivalent values compare equal."""
     return NOTHING if resources is None else Resources(resources.requests or None, resources.limits or None)
 
 
@@ -139,9 +141,9 @@ def plan_resize(container: Container, resize: Resize, now: float, steps: Steps) 
 
 
 def plan_whole(resize: Resize, now: float, steps: Steps) -> None:
-    """Plan the change of what the containers of a pod may use together.
+    """Plan the change of the pod-level resources.
 
-    They must never have more than the pod: the pod grows before them, and shrinks after them.
+    The containers must never have more than the pod, so the pod grows before they do and shrinks after they do.
     """
     if resize.actuated.get(WHOLE) == resize.allocated.get(WHOLE):
         return
@@ -157,7 +159,7 @@ def _amounts(resources: Resources, item: str) -> tuple[object, object]:
 
 
 def lacking(wanted: Mapping[str, int], used: Mapping[str, int], allocatable: Object) -> str:
-    """Why the node cannot grant ``wanted`` beside what others use; "" if it can."""
+    """Why the node cannot grant ``wanted`` in addition to what other pods use; "" if it can."""
     for item in COMPUTE:
         capacity = units(item, allocatable.get(item, "0"))
         if wanted[item] and used[item] + wanted[item] > capacity:
@@ -187,7 +189,7 @@ def requested(spec: Spec, given: Sizes, items: Iterable[str] = COMPUTE) -> dict[
 
 
 def granted(pod: Pod, obj: Object, resize: Resize) -> tuple[Pod, Object]:
-    """The pod and its object, if there is one, with what its containers may use in place of what the spec asks for."""
+    """Copies of the pod and of its object (which may be empty) with the granted resources in place of the spec's."""
 
     def fit(containers: list[Container]) -> list[Container]:
         return [replace(one, resources=resize.allocated.get(one.name, one.resources)) for one in containers]
@@ -232,7 +234,7 @@ def pod_size(spec: Spec, given: Sizes) -> ContainerSize | None:
 
 
 def larger(one: ContainerSize, other: ContainerSize) -> ContainerSize:
-    """The larger of each amount, where 0 is no limit."""
+    """The larger of the two sizes in each request and limit. A limit of 0 means unlimited, so it is the largest."""
     limits = [0 if 0 in pair else max(pair) for pair in zip(_limits(one), _limits(other), strict=True)]
     return ContainerSize(limits[0], max(one.cpu_request_millis, other.cpu_request_millis), limits[1])
 
@@ -258,7 +260,7 @@ def conditions(resize: Resize) -> list[Object]:
 
 
 def whole_status(spec: Spec, resize: Resize | None) -> Object:
-    """What the status says of the resources of the pod itself: what it has, and the requests that were granted."""
+    """The pod-level status fields ``resources`` (in effect) and ``allocatedResources`` (the granted requests)."""
     has = may = spec.resources
     if resize is not None:
         has, may = resize.actuated.get(WHOLE), resize.allocated.get(WHOLE)

@@ -1,4 +1,4 @@
-"""Decides which resizes the node grants, and records how each goes on."""
+"""Decides which in-place resizes the node grants, applies them, and records their progress."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ContainerFigures, Resizing, Runtime
 
 RETRY_SECONDS = 10.0
-"""Before a change that failed is tried again."""
+"""The delay before a failed resize is tried again."""
 
 log = Log(name="orchestrator.kubelet")
 
@@ -57,10 +57,7 @@ class Resizer:
         self._clock = clock
 
     async def settle(self, records: Mapping[str, Record]) -> list[Record]:
-        """Decide about every pod whose spec asks for something else than the node has granted.
-
-        Returns the pods of which something changed.
-        """
+        """Decide on every resize that the node has not granted yet. Returns the pods whose resize state changed."""
         waiting = [one for one in records.values() if _is_waiting(one)]
         if not waiting:
             return []
@@ -106,7 +103,7 @@ class Resizer:
         return True
 
     async def change(self, record: Record, name: str) -> None:
-        """Give a running container what was granted. A failure concerns the resize alone."""
+        """Apply the granted resources to a running container. An error fails only the resize, not the container."""
         resize = _resize(record)
         may, has = resize.allocated[name], resize.actuated[name]
         size, before = container_size(None, may), container_size(None, has)
@@ -153,7 +150,10 @@ class Resizer:
             raise RuntimeFailure("ResizeFailed", f"cannot decrease memory limits: {text}")
 
     def changed(self, record: Record, resize: Resize, name: str, size: Resources) -> None:
-        """The container has this size: it was changed, or it has just started. Meanwhile more may have been granted."""
+        """Record that a resized or newly started container has ``size``.
+
+        A newer size may have been granted meanwhile.
+        """
         resize.actuated[name] = size
         if record.observed.resize is resize:
             self._finish(record)

@@ -24,9 +24,10 @@ class Resolver:
 
 
 def resolver_of(pod: Pod, cluster_dns: tuple[str, ...], domain: str, of_node: Resolver = Resolver()) -> Resolver:
-    """``cluster_dns`` is empty if pods cannot reach the cluster's DNS; they then use the node's configuration.
+    """The DNS configuration of a pod. If ``cluster_dns`` is empty, the pod uses the node's configuration, ``of_node``.
 
-    ``of_node`` gives its search domains to every pod, and the rest to those whose ``dnsConfig`` extends it.
+    ``cluster_dns`` is empty if pods cannot reach the cluster's DNS. A pod that uses the cluster's DNS also gets the
+    node's search domains. A pod that uses the node's DNS gets all of ``of_node``, extended by its ``dnsConfig``.
     """
     spec = pod.spec
     base = Resolver() if spec.dns_policy == "None" or spec.dns_config is None else of_node

@@ -15,7 +15,10 @@ ALL_CONTAINERS = "RestartAllContainers"
 
 
 def restarts(pod: Pod, container: Container, exit_code: int, *, init: bool) -> bool:
-    """An init container that succeeded is never restarted, unless it is a sidecar."""
+    """Whether a container is restarted after this exit code.
+
+    An init container that succeeded is not, unless it is a sidecar.
+    """
     if init and exit_code == 0 and not is_sidecar(container):
         return False
     if container.restart_policy_rules and action_of(container, exit_code):
@@ -34,7 +37,8 @@ def action_of(container: Container, exit_code: int) -> str:
 
 
 def restarts_all(pod: Pod, observed: Observed) -> RuntimeContainer | None:
-    """The ended container after whose exit code all containers of the pod start again, init containers included."""
+    """The exited container whose restart rule restarts the whole pod, init containers included; None if there is
+    none."""
     if not observed.containers:
         return None
     for container in pod.every_container():

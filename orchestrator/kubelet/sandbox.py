@@ -29,9 +29,10 @@ def sandbox_config(
     handler: str,
     addresses: tuple[str, ...] = (),
 ) -> SandboxConfig:
-    """``addresses`` are those of the node, on which host ports answer unless they name one.
+    """The configuration of a pod's sandbox. Host ports without a ``hostIP`` listen on the node's ``addresses``.
 
-    Raises ``RuntimeFailure`` if the pod's full name does not fit into a host name that it must become."""
+    Raises ``RuntimeFailure`` if ``setHostnameAsFQDN`` is set and the FQDN is too long for a host name.
+    """
     meta = pod.metadata
     hostname, domain = names_of(pod, spec, cluster_domain)
     security = spec.get("securityContext") or {}

@@ -167,7 +167,7 @@ class SessionActor(Actor):
                 else:
                     self._inputs.put_nowait(message)
             case Resize(columns=columns, rows=rows):
-                with suppress(RuntimeFailure, OSError):  # the program has ended
+                with suppress(RuntimeFailure, OSError):  # The program may have ended already.
                     await self._stream.resize(columns, rows)
             case Hangup() | Down():
                 self.context.stop()

@@ -52,7 +52,7 @@ class NodeSettings(msgspec.Struct, frozen=True):
     reserved_memory_bytes: int = 0
     reserved_storage_bytes: int = 0
     eviction_hard: dict[str, Threshold] = msgspec.field(default_factory=EVICTION_HARD.copy)
-    """By the names of Kubernetes' eviction signals."""
+    """The hard eviction thresholds, keyed by the names of Kubernetes' eviction signals."""
     pressure_transition_seconds: float = 300.0
     """How long a condition of the Node outlives its cause, so that evicted pods do not come back at once."""
     unsafe_sysctls: tuple[str, ...] = ()
@@ -60,7 +60,10 @@ class NodeSettings(msgspec.Struct, frozen=True):
     static_pod_path: str = ""
     images: ImagePolicy = ImagePolicy()
     shutdown: tuple[Stage, ...] = ()
-    """Lowest priority first. Empty: the node does not look for a shutdown of its machine."""
+    """The stages of a graceful node shutdown, lowest priority first.
+
+    If empty, the node does not watch for a shutdown.
+    """
 
 
 USUAL = NodeSettings()

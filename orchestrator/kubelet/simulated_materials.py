@@ -45,7 +45,7 @@ class SimulatedMaterials(BareMaterials):
         return self._sources
 
     def needs_object(self, pod: Pod) -> bool:
-        # Asked several times for each pod, so without generators.
+        # This is called several times for each pod, so it avoids the overhead of generators.
         for volume in pod.spec.volumes or ():
             if not volume.name.startswith(TOKEN_VOLUME):
                 return True
@@ -102,6 +102,9 @@ class SimulatedMaterials(BareMaterials):
 
 
 def _check_user(name: str, own: Security, shared: Security) -> None:
-    """What the container does not set comes from the pod. A simulated image has no user of its own."""
+    """Check ``runAsUser`` against ``runAsNonRoot``.
+
+    The container's settings override the pod's. A simulated image has no user of its own.
+    """
     non_root = shared.run_as_non_root if own.run_as_non_root is None else own.run_as_non_root
     check_user(shared.run_as_user if own.run_as_user is None else own.run_as_user, name, non_root=bool(non_root))

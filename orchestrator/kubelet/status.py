@@ -26,7 +26,7 @@ class Host(msgspec.Struct, frozen=True):
     ip: str
     runtime: str
     ipv6: str = ""
-    """The node's second address. Without one, pods have none either."""
+    """The IPv6 address of a dual-stack node. If it is empty, pods have no IPv6 address either."""
 
 
 def pod_status(pod: Pod, observed: Observed, host: Host, now: float) -> Object:

@@ -17,9 +17,9 @@ from orchestrator.kubelet.record import Record, StatusUpdate
 from orchestrator.kubelet.status import Host, pod_status
 
 RETRY_SECONDS = 0.5
-"""Before a batch that got no answer is sent again."""
+"""The delay before a batch that got no answer is sent again."""
 REFUSED_SECONDS = 5.0
-"""Before a write that the server refused is tried again."""
+"""The delay before a write that the server refused is tried again."""
 MAX_RECORDS_PER_BATCH = MAX_BATCH_REQUESTS // 2
 """A pod takes at most two writes: its last status and its deletion."""
 
@@ -53,7 +53,7 @@ class StatusWriter:
         forget: Callable[[Record], None],
         keep: Callable[[Record], None],
     ) -> None:
-        """``keep`` takes the static pods, whose status must not wait for the API server."""
+        """``keep`` stores the status of a static pod locally, because that must not wait for the API server."""
         self._keep = keep
         self._client = client
         self._host = host
@@ -139,7 +139,7 @@ class StatusWriter:
             record.written(write.part, response.revision)
         elif response.code == 409:
             if record.revision > write.revision:
-                self.mark(record)  # the newer object has arrived already; otherwise its event will mark the pod
+                self.mark(record)  # The newer object has arrived already. Otherwise its watch event marks the pod.
             record.conflicted = True
         elif response.code != 404:
             self._refused(record, response)

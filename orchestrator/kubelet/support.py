@@ -66,7 +66,7 @@ class Support(msgspec.Struct, frozen=True):
     refused: Mapping[str, str] = {}
     unenforced: Mapping[str, str] = {}
     kernel_ports: bool = False
-    """Whether the kernel takes host ports to pods. It does so within an IP family, and never from ::1."""
+    """Whether the kernel forwards host ports to pods. It cannot forward between IP families, or from ::1."""
 
 
 def refusals(spec: Object, support: Support) -> list[str]:

@@ -14,7 +14,10 @@ STATUSES = ("initContainerStatuses", "containerStatuses", "ephemeralContainerSta
 
 
 class Terminations:
-    """One per kubelet. What ended before its start is in the status of the pod, and not counted again."""
+    """The termination counters of one kubelet.
+
+    Exits that a pod's status already showed when the kubelet started are not counted again.
+    """
 
     __slots__ = ("_counts",)
 
@@ -22,7 +25,7 @@ class Terminations:
         self._counts: Counter[Termination] = Counter()
 
     def note(self, pod: Pod, before: Mapping[str, Container], now: Mapping[str, Container]) -> None:
-        """Compare two observations of a pod's containers."""
+        """Count the containers that have exited between two observations of a pod."""
         for name, one in now.items():
             if one.state is not State.EXITED:
                 continue
@@ -36,7 +39,7 @@ class Terminations:
 
 
 def _kind(pod: Pod, name: str) -> str:
-    for one in pod.spec.containers:  # most are of this kind
+    for one in pod.spec.containers:  # Main containers are the most common, so they are searched first.
         if one.name == name:
             return "container"
     return "init_container" if any(one.name == name for one in pod.init_containers()) else "ephemeral_container"

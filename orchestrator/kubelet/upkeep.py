@@ -49,7 +49,7 @@ class Upkeep:
         self._evictor = Evictor(runtime, materials, context.clock, node.config.settings, images)
         self._busy = False
         self._collected_at: float | None = context.clock.monotonic()
-        # None while images are collected.
+        # The time of the last image garbage collection; None while one is running.
 
     def begin(self) -> None:
         """Begin a round, unless the last one is still under way."""

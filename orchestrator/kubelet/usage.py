@@ -55,7 +55,7 @@ async def _with_traffic(runtime: Networks, pod: PodUsage) -> PodUsage:
     try:
         pid = await runtime.network_pid(pod.uid)
     except RuntimeFailure:
-        return pod  # it has just ended
+        return pod  # The pod has just ended.
     return pod if pid is None else msgspec.structs.replace(pod, traffic=await asyncio.to_thread(read_traffic, pid))
 
 
@@ -72,5 +72,5 @@ def read_traffic(pid: int) -> tuple[Traffic, ...]:
 
 
 def _traffic(name: str, row: list[int]) -> Traffic:
-    """``row`` has eight counters of what was received, then eight of what was sent."""
+    """Parse an interface's row of counters: eight for received traffic, then eight for sent traffic."""
     return Traffic(name, *row[:4], *row[8:12])

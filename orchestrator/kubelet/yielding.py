@@ -35,7 +35,7 @@ class YieldingKubelet(Kubelet):
             return super()._put(metadata, status, rest, revision)
         record = self._records.get(uid)
         if record is not None:
-            record.observed.gone = True  # its containers end, and its status is not written any more
+            record.observed.gone = True  # This stops the pod's containers and the writes of its status.
         return record
 
     async def _report(self) -> None:

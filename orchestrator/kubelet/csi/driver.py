@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 REQUEST_SECONDS = 120.0
 """Time for a mount or unmount, as Kubernetes gives it."""
 ANSWER_SECONDS = 10.0
-"""Time for an answer that needs no storage."""
+"""The timeout of quick driver calls: registration, capabilities and volume statistics."""
 
 STAGES, STATISTICS, EXPANDS, SEVERAL_WRITERS, MOUNTS_GROUP = 1, 2, 3, 5, 6
 """Capabilities of a driver's node service, by their numbers in CSI."""

@@ -28,7 +28,7 @@ REGISTRATION = "/pluginregistration.Registration"
 log = Log(name="orchestrator.kubelet")
 
 Identity = tuple[int, int]
-"""Inode and change time of a socket: a restarted driver has another one at the same path."""
+"""The inode and change time of a socket. They reveal that a restarted driver has replaced the socket at a path."""
 
 
 class Drivers:

@@ -64,7 +64,10 @@ class Growth:
 
 
 def awaits_node(claim: Object, size: str) -> bool:
-    """Whether the resizer has left the rest to the node. ``size`` is that of the PersistentVolume."""
+    """Whether the volume was expanded and the node must still expand its file system.
+
+    ``size`` is the capacity of the PersistentVolume.
+    """
     status = claim.get("status") or {}
     asked = (status.get("allocatedResourceStatuses") or {}).get("storage") in STATES
     asked = asked or any(one["type"] == PENDING for one in status.get("conditions") or ())

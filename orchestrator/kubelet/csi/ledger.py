@@ -15,7 +15,7 @@ class Mounted(msgspec.Struct, frozen=True):
     target: str
     staging: str = ""
     attached: bool = False
-    """Whether the volume was attached to the node, which must not end before it is unmounted."""
+    """Whether the volume was attached to the node. It must not be detached before it is unmounted."""
     complete: bool = False
     """Whether the pod can use it."""
 

@@ -13,7 +13,7 @@ from orchestrator.client.kinds import CSINODES, NODES
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 NODE_IDS = "csi.volume.kubernetes.io/nodeid"
-"""The annotation of a Node with its names at each driver, in JSON."""
+"""The Node annotation that maps each CSI driver to the driver's ID for this node, in JSON."""
 MAX_VOLUMES = 2**31 - 1
 
 
@@ -56,7 +56,7 @@ class NodeRecord:
             await self._client.patch(NODES, self._node, document={"metadata": change})
 
     async def use(self, volumes: list[str]) -> None:
-        """Name the volumes that must not be detached from the node."""
+        """Set the Node's ``volumesInUse``, which keeps these volumes from being detached."""
         document = {"status": {"volumesInUse": volumes or None}}
         await self._client.patch(NODES, self._node, document=document, subresource="status")
 

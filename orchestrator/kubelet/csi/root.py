@@ -13,7 +13,10 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 USUAL_ROOT = Path("/var/lib/kubelet")
 SHARED = ("plugins", "plugins_registry", "pods")
-"""The directories below it that drivers use. Others, such as ``seccomp``, are those of the machine."""
+"""The subdirectories of ``/var/lib/kubelet`` that CSI drivers use, which each node has for itself.
+
+Others, such as ``seccomp``, are shared by the whole machine.
+"""
 MOUNTS = Path("/proc/self/mountinfo")
 COMMAND_SECONDS = 10.0
 
@@ -28,7 +31,9 @@ class KubeletRoot:
         self._shared = False
 
     def real_path(self, path: str | Path) -> Path | None:
-        """Where a path that drivers know is on this machine; None if it is not one of this directory."""
+        """Translate a path as CSI drivers see it to the path on this machine; None if it is not in the node's
+        directory.
+        """
         below = Path(path)
         if not below.is_relative_to(self.seen) or ".." in below.parts:
             return None

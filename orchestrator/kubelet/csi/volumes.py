@@ -1,4 +1,4 @@
-"""Mounts the CSI volumes of pods through their drivers: stage once per node, publish for each pod, and back.
+"""Mounts the CSI volumes of pods through their drivers: stages once per node, publishes for each pod, and undoes both.
 
 Each mount is in the ledger before the driver is asked, so that a kubelet that was killed unmounts it later. A driver
 that does not answer delays only the pods that use it.
@@ -159,7 +159,7 @@ class CsiVolumes:
         save(self._ledger, self._file)
 
     async def _attached(self, wanted: Wanted) -> dict[str, str]:
-        """Wait until the volume is attached to this node. Returns what the driver's controller says of it."""
+        """Wait until the volume is attached to this node. Returns the VolumeAttachment's ``attachmentMetadata``."""
         name, end = wanted.attachment(self._node), self._clock.monotonic() + ATTACH_SECONDS
         while True:
             status = (await self._sources.attachment(name) or {}).get("status") or {}
@@ -233,7 +233,10 @@ class CsiVolumes:
     # Upkeep of mounted volumes
 
     def _keep(self, pod: Pod, name: str, wanted: Wanted, readers: Readers, claim: str) -> None:
-        """Publish again where the driver wants that, and let the volume grow. One attempt at a time."""
+        """In the background, republish the volume if its driver requires it, and expand it if needed.
+
+        At most one such task runs for each volume of a pod.
+        """
         key = (pod.uid, name)
         if key not in self._upkeep:
             task = asyncio.create_task(self._keep_one(pod, name, wanted, readers, claim), name=f"CSI {wanted.name}")
@@ -261,7 +264,10 @@ class CsiVolumes:
         return path
 
     async def usage(self, uid: str, name: str, wanted: Wanted) -> Disk:
-        """What the driver says of the volume's usage, else its file system. Raises ``RuntimeFailure``."""
+        """The volume's usage from its driver, or from its file system if the driver has no statistics.
+
+        Raises ``RuntimeFailure``.
+        """
         from orchestrator.kubelet.csi import api_pb2 as api
 
         held, path = self._ledger.pods.get(uid, {}).get(name), self._path(wanted, uid)

@@ -27,7 +27,7 @@ class Wanted(msgspec.Struct, frozen=True):
     driver: str
     handle: str
     name: str
-    """The PersistentVolume, or the volume of the pod for an ephemeral one."""
+    """The name of the PersistentVolume; for an ephemeral inline volume, its name in the pod."""
     ephemeral: bool
     modes: tuple[str, ...] = ("ReadWriteOnce",)
     read_only: bool = False

@@ -35,7 +35,10 @@ log = Log(name="orchestrator.kubelet")
 
 
 class DevicePlugins:
-    """One per node. ``folder`` has the sockets, ``file`` keeps what containers have."""
+    """The device plugins of one node.
+
+    ``folder`` holds their sockets; ``file`` stores which container has which devices.
+    """
 
     def __init__(self, folder: Path, file: Path) -> None:
         self.folder = folder
@@ -85,7 +88,7 @@ class DevicePlugins:
         return f"/proc/self/fd/{self._place}/{name}"
 
     def _called(self) -> None:
-        """The first plugin connects."""
+        """Start the gRPC server when the first plugin connects."""
         assert self._listener is not None
         asyncio.get_running_loop().remove_reader(self._listener)
         self._tasks[""] = asyncio.create_task(self._serve(self._listener), name="device plugins")
@@ -170,7 +173,7 @@ class DevicePlugins:
         self.version += 1
 
     def amounts(self) -> tuple[dict[str, str], dict[str, str]]:
-        """The node's capacity, and what of it is healthy."""
+        """For each resource, the number of all devices (capacity) and the number of healthy ones (allocatable)."""
         known = {resource: self._devices.get(resource, {}) for resource in self._ledger.resources}
         capacity = {resource: str(len(devices)) for resource, devices in known.items()}
         return capacity, {resource: str(sum(devices.values())) for resource, devices in known.items()}
@@ -211,7 +214,7 @@ class DevicePlugins:
         return held
 
     async def _preferred(self, resource: str, free: list[str], count: int) -> list[str]:
-        """The devices that the plugin would choose, then the others."""
+        """The ``free`` devices, with those that the plugin prefers first."""
         from orchestrator.kubelet.devices import api_pb2 as api
 
         asked = api.PreferredRequest(
@@ -232,7 +235,7 @@ class DevicePlugins:
             raise RuntimeFailure(FAILED, f"{method} failed for {resource}: {failure}") from failure
 
     async def release(self, uid: str) -> None:
-        """The pod has ended."""
+        """Free the devices of a pod that has ended."""
         if self._ledger.grants.pop(uid, None) is not None:
             with suppress(OSError):
                 await asyncio.to_thread(save, self._ledger, self._file)

@@ -85,7 +85,7 @@ class ImageCollector:
         return {image.id: image for image in await self._store.images()}
 
     def note_use(self, records: Iterable[Record]) -> None:
-        """Tell the other nodes which images the containers of this one have, running or not."""
+        """Record the images of this node's containers, running or not, so that other nodes do not delete them."""
         if not self.pulled.entries:
             return
         seen = (one for record in records for one in record.observed.containers.values())
@@ -112,7 +112,7 @@ class ImageCollector:
             self.pulled.save()
 
     async def delete_unused(self, records: Iterable[Record]) -> bool:
-        """Delete all that may be deleted, because pods would be evicted otherwise. Returns whether there were any."""
+        """Delete every image that may be deleted, to avoid evicting pods. Returns whether any was deleted."""
         if not self.pulled.entries:
             return False
         self.note_use(records)

@@ -42,12 +42,12 @@ class PulledImages:
     def __init__(self, file: Path) -> None:
         self._file = file
         self.used: dict[str, set[str]] = {}
-        """By the name of each node: the ids of the images of its containers."""
+        """For each node name, the ids of the images that the node's containers use."""
         self.deleting = asyncio.Lock()
 
     @cached_property
     def entries(self) -> dict[str, Pulled]:
-        """By the id of the image."""
+        """The pulled images by image id, as read from the file."""
         try:
             return msgspec.json.decode(self._file.read_bytes(), type=dict[str, Pulled])
         except FileNotFoundError:
@@ -57,7 +57,7 @@ class PulledImages:
             return {}
 
     def disown(self, names: Iterable[str]) -> None:
-        """Keep the images with these names or ids for good."""
+        """Drop the entries of the images with these names or ids, so that they are never garbage collected."""
         kept = {full_name(name) for name in names}
         for image_id, entry in list(self.entries.items()):
             if not kept.isdisjoint(map(full_name, (image_id, *entry.names))):

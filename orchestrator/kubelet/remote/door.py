@@ -1,7 +1,7 @@
-"""The HTTPS port of a kubelet on another machine: where it is, and how both sides know each other.
+"""The HTTPS port of a kubelet on another machine: its address, and mutual TLS authentication.
 
 The kubelet's certificate must be signed by the authority that its Node object names: only the node itself, and
-administrators, can write that object. The kubelet knows the API server by a certificate of the cluster's CA.
+administrators, can write that object. The kubelet authenticates the API server by a certificate of the cluster's CA.
 """
 
 from __future__ import annotations

@@ -98,6 +98,6 @@ def remove_group(uid: str, root: Path = ROOT) -> None:
 
 
 def _places(uid: str, root: Path) -> Iterator[Path]:
-    """The directories of a group: one for each hierarchy of version 1."""
+    """The existing directories of a pod's control group. With cgroup v1 there is one for each hierarchy."""
     name = group_of(uid).lstrip("/")
     yield from (path for path in (root / name, *(one / name for one in root.iterdir())) if path.is_dir())

@@ -39,7 +39,7 @@ class Sandbox(msgspec.Struct, frozen=True, gc=False):
     ip: str
     created_at: float
     ipv6: str = ""
-    """The second address, in clusters with two IP families."""
+    """The IPv6 address, in dual-stack clusters."""
 
     @property
     def addresses(self) -> tuple[str, ...]:

@@ -156,7 +156,7 @@ class SimulatedRuntime:
         return sandbox
 
     def _free_address(self) -> str:
-        """An address of the node's own range, which has none for the network, the gateway and broadcasts."""
+        """An unused address of the node's range, skipping the network, gateway and broadcast addresses."""
         assert self.range is not None
         used = {pod.sandbox.ip for pod in self._pods.values() if pod.sandbox is not None and pod.sandbox.ready}
         size = self.range.num_addresses - 3
@@ -343,7 +343,7 @@ class SimulatedRuntime:
             self._world.after(LISTING_SECONDS, lambda: self._check_memory(container_id))
 
     async def resize_pod(self, pod_uid: str, size: ContainerSize) -> None:
-        """Simulated containers use no more than they request."""
+        """Do nothing: pod-level limits are not simulated."""
 
     async def remove_container(self, container_id: str) -> None:
         pod = self._pods.get(container_id.split(".", 1)[0])

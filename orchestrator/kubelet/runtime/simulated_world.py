@@ -30,7 +30,7 @@ DEFAULT_MACHINE = Machine(
 
 
 class Looking(Protocol):
-    """A runtime that looks at its pods when told to."""
+    """A runtime whose ``look`` reports all of its pods as changed."""
 
     def look(self) -> None: ...
 
@@ -62,7 +62,10 @@ class SimulatedWorld:
         self._plays: dict[asyncio.Task[None], None] = {}
         """The running coroutines that simulate containers."""
         self.labels: dict[str, dict[str, str]] = {}
-        """Labels of the pods of all nodes, by pod uid. The next six are by container id, ``<pod uid>.<...>``."""
+        """Labels of the pods of all nodes, by pod uid.
+
+        The next six attributes are keyed by container id, ``<pod uid>.<...>``.
+        """
         self.stages: dict[str, Stage] = {}
         """The controls of containers that a coroutine simulates."""
         self.from_logs: set[str] = set()
@@ -107,7 +110,7 @@ class SimulatedWorld:
         return IPv4Network((self._first_address - 1 + number * NODE_ADDRESSES, 24))
 
     def ipv6_of(self, address: str) -> str:
-        """The second address of a pod, which ends with the first one."""
+        """The IPv6 address of a pod, whose last 32 bits are its IPv4 ``address``."""
         high, low = divmod(int(IPv4Address(address)), 1 << 16)
         return f"{IPV6_PREFIX}{high:x}:{low:x}"
 

@@ -19,14 +19,14 @@ from orchestrator.kubelet.pod import CONFIG_HASH, CONFIG_SOURCE
 from orchestrator.kubelet.settings import CRITICAL_PRIORITY
 
 SUFFIXES = ("", ".yaml", ".yml", ".json", ".manifest")
-"""Other files are copies, such as ``web.yaml.bak``."""
+"""The suffixes of manifest files. Other files, such as the backup ``web.yaml.bak``, are ignored."""
 MAX_FILE_BYTES = 3 * 1024**2
 """The API server takes no more in one request."""
 UID_DIGITS = 32
 PRIORITIES = {"system-cluster-critical": CRITICAL_PRIORITY, "system-node-critical": CRITICAL_PRIORITY + 1000}
 """The priority classes that are known without an API server."""
 STAYS = {"operator": "Exists", "effect": "NoExecute"}
-"""Evicting a mirror pod for a taint would have no effect."""
+"""The toleration that every static pod gets, because evicting its mirror pod for a taint would have no effect."""
 
 FindReference = Callable[[Object], str]
 """The first resource of the API that a pod refers to; "" if there is none."""
@@ -40,7 +40,10 @@ class Found(NamedTuple):
 
 
 class _File(NamedTuple):
-    """``pods`` are those of the last valid text. ``text`` is None if the file was missing at the last look."""
+    """The state of one manifest file.
+
+    ``pods`` come from its last valid text. ``text`` is None if the file was missing at the last scan.
+    """
 
     text: bytes | None = None
     pods: tuple[Object, ...] = ()
@@ -50,7 +53,7 @@ class _File(NamedTuple):
 class Manifests:
     """The pods in ``path``, a directory or one file.
 
-    Editors save a file in steps, so its pods stay while it is invalid, and for one look after it is gone or empty.
+    Editors save a file in steps, so its pods stay while it is invalid, and for one more scan after it is gone or empty.
     """
 
     def __init__(self, path: Path, node: str, find_reference: FindReference) -> None:

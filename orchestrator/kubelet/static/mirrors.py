@@ -26,7 +26,7 @@ from orchestrator.kubelet.status import Host, pod_status
 from orchestrator.kubelet.status_writer import status_request
 
 RETRY_SECONDS = 2.0
-"""Before a write that failed is tried again."""
+"""The delay before a failed write is tried again."""
 
 replace = msgspec.structs.replace
 log = Log(name="orchestrator.kubelet")
@@ -76,12 +76,12 @@ class Mirrors:
             self._mark(mirror.title)
 
     def deleted(self, title: str) -> None:
-        """A pod of the node is gone. It may be an ordinary one that had the name of a mirror."""
+        """Handle the deletion of a pod of the node: a mirror pod, or an ordinary pod that held a mirror's name."""
         if self._held.pop(title, None) is not None or title in self._static:
             self._mark(title)
 
     def listed(self, uids: Collection[str]) -> None:
-        """These are all pods of the node."""
+        """Forget the mirror pods that are missing from ``uids``, a complete list of the node's pods."""
         self._held = {title: one for title, one in self._held.items() if one.uid in uids}
         for title in self._static:
             self._mark(title)
@@ -169,7 +169,7 @@ class Mirrors:
     async def _update(self, mirror: Record, static: Record) -> None:
         if static.observed.stop_by is not None:
             return
-        # With the mirror's status as the earlier one, its times and the conditions of others are kept.
+        # Starting from the mirror's status keeps its timestamps and the conditions that other components set.
         held = mirror.pod()
         metadata = replace(static.pod().metadata, generation=held.metadata.generation)
         pod = replace(static.pod(), metadata=metadata, status=held.status)

@@ -29,7 +29,7 @@ log = Log(name="orchestrator.kubelet")
 
 
 class StaticRecord(Record):
-    """Its object exists only here, so its revision counts local changes."""
+    """The record of a static pod. Its object is not in the API server, so its revision counts local changes."""
 
     __slots__ = ()
 
@@ -49,11 +49,11 @@ class StaticPods:
         self._wanted: dict[str, Object] = {}
         self._problems: frozenset[str] = frozenset()
         self._records: dict[str, Record] = {}
-        """By namespace and name."""
+        """The records of the static pods, by namespace and name."""
         self.mirrors = mirrors
 
     async def start(self, manifests: Manifests, runtime: Runtime) -> None:
-        """Read the manifests, now and from now on."""
+        """Read the manifests now, and then every ``LOOK_SECONDS``."""
         await self._look(manifests, runtime)
         self._context.task(self._follow(manifests, runtime), "static pods")
 
@@ -68,7 +68,10 @@ class StaticPods:
                 self._context.ref.tell_nowait(ManifestsChanged())
 
     async def _look(self, manifests: Manifests, runtime: Runtime) -> bool:
-        """Whether the pods changed. Simulated nodes use no threads, for the sake of virtual time."""
+        """Read the manifests and return whether the set of pods changed.
+
+        Simulated nodes read without a thread, so that virtual time works.
+        """
         found = await asyncio.to_thread(manifests.read) if runtime.waits else manifests.read()
         for problem in sorted(found.problems - self._problems):
             log.warning("a manifest of a static pod is ignored", reason=problem)

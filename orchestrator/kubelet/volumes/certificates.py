@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.types import CertificateIssuerPrivateKeyTypes
 
 WAIT_SECONDS = 5.0
-"""How long the start of a pod waits for its certificate at once. Later attempts find the same request."""
+"""How long one attempt to start a pod waits for its certificate. Later attempts wait for the same request."""
 POLL_SECONDS = 0.25
 RSA_BITS = {"RSA3072": 3072, "RSA4096": 4096}
 CURVES = {"ECDSAP256": "SECP256R1", "ECDSAP384": "SECP384R1", "ECDSAP521": "SECP521R1"}

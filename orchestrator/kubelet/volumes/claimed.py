@@ -29,7 +29,10 @@ class Place(NamedTuple):
 
 
 class ClaimedVolumes:
-    """Like Kubernetes with local volumes, only the first of several pods that use a volume sets its group."""
+    """The claimed volumes of a node's pods.
+
+    As with local volumes in Kubernetes, only the first of several pods that use a volume applies its ``fsGroup``.
+    """
 
     def __init__(self, sources: Sources, regroup: Regroup | None = None) -> None:
         self._sources = sources
@@ -83,7 +86,7 @@ class ClaimedVolumes:
 
 
 def _create(place: Place) -> None:
-    """Create a missing directory. A provisioned one is for any user, because the claim names none."""
+    """Create a missing directory. A provisioned volume is world-writable, because a claim does not name a user."""
     if place.managed and not place.provisioned and not place.path.exists():
         raise RuntimeFailure("FailedMount", f'path "{place.path}" does not exist')
     try:

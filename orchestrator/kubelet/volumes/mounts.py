@@ -47,7 +47,8 @@ class Mounts:
         wanted = await self._wanted(pod, volume)
         if wanted is None:
             return None
-        await self.prepare(pod, volume, readers_of(spec))  # Volumes are unmounted when the sandbox of a pod ends.
+        # Mount the volume again if needed, because volumes are unmounted when a pod's sandbox ends.
+        await self.prepare(pod, volume, readers_of(spec))
         if isinstance(wanted, Export):
             return await self._nfs.find(pod.uid, volume["name"])
         return await self._drivers().find(pod.uid, wanted)

@@ -41,7 +41,7 @@ class Export(msgspec.Struct, frozen=True):
 
 
 def export_of(source: Object, options: tuple[str, ...] = (), *, read_only: bool = False) -> Export:
-    """``options`` are the ``mountOptions`` of a PersistentVolume."""
+    """The export that an ``nfs`` volume source names. ``options`` are the ``mountOptions`` of a PersistentVolume."""
     read_only = read_only or bool(source.get("readOnly"))
     return Export(source["server"], source["path"], (*options, *(("ro",) if read_only else ())))
 
@@ -74,7 +74,7 @@ class NfsVolumes:
             raise RuntimeFailure("FailedMount", f"mount of {export.device} failed: {said}{hint}")
 
     async def find(self, uid: str, name: str) -> Path:
-        """Raises ``RuntimeFailure`` if the server does not answer."""
+        """The mount point of a pod's volume. Raises ``RuntimeFailure`` if the server does not answer."""
         folder = self._folder(uid, name)
         await check(folder)
         return folder
@@ -94,7 +94,10 @@ class NfsVolumes:
 
 
 async def run_program(*command: str, seconds: float) -> tuple[int, str]:
-    """A program that waits for a dead server may survive its kill, so it gets only a moment to end."""
+    """Run a command and return its exit status and output; the status is -1 after a timeout.
+
+    A program that waits for a dead server may survive SIGKILL, so its exit is awaited for only ``KILL_SECONDS``.
+    """
     program = await asyncio.create_subprocess_exec(
         *command, stdin=asyncio.subprocess.DEVNULL, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
     )

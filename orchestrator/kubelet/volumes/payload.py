@@ -82,7 +82,7 @@ def _credential(content: bytes, mode: int, readers: Readers) -> File:
 
 
 def _mode(body: Object, field: str, default: int) -> int:
-    """The mode in ``field``, which may be 0."""
+    """The file mode in ``field``, or ``default`` if it is unset. 0 is a valid mode."""
     found: int | None = body.get(field)
     return default if found is None else found
 

@@ -29,7 +29,8 @@ def sub_path(volume: Path, below: str) -> Path:
 
 
 def _create(root: Path, names: tuple[str, ...]) -> None:
-    """Create the directories one in the other, so that no link can be put in their way."""
+    """Create nested directories, each relative to its parent's descriptor, so that no symbolic link can redirect
+    them."""
     mode = stat.S_IMODE(root.stat().st_mode)
     folder = os.open(root, os.O_RDONLY | os.O_DIRECTORY)
     try:

@@ -44,7 +44,7 @@ def _selects(source: Object, bundle: Object) -> bool:
 
 
 def _normalized(texts: Iterable[str]) -> bytes:
-    """Comments and other blocks are left out. The order does not depend on that of the bundles."""
+    """The distinct certificates in ``texts`` as PEM, sorted, without comments and other blocks."""
     anchors = {base64.b64decode(block) for text in texts for block in BLOCK.findall(text)}
     return "".join(map(_pem, sorted(anchors))).encode()
 

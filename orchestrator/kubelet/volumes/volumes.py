@@ -55,8 +55,10 @@ class Volumes:
         mounts: Mounts | None = None,
         regroup: Regroup | None = None,
     ) -> None:
-        """``plugins`` is the directory for device plugins, which have a fixed path for it. Without ``mounts`` there are
-        no volumes of CSI drivers and NFS servers."""
+        """``plugins`` is the node's directory that replaces the fixed hostPath of device plugins.
+
+        Without ``mounts`` there are no volumes of CSI drivers and NFS servers.
+        """
         self._images = images
         self.mounts = mounts
         self._plugins = plugins

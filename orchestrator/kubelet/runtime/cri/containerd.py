@@ -109,7 +109,7 @@ async def import_image(client: Client, name: str, image: OciImage) -> None:
 
 
 async def remove_name(client: Client, name: str) -> None:
-    """Take a name from an image, which stays."""
+    """Remove one name of an image. The image stays under its other names."""
     await _call(client, "images.v1.Images/Delete", api.DeleteImage(name=name, sync=True), PLACE)
 
 

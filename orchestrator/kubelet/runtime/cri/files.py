@@ -66,7 +66,7 @@ def older(log: Path) -> Path:
 
 
 def begin_log(log: Path) -> bool:
-    """Put a log aside that is too large. The runtime must then open a new one."""
+    """Rotate the log if it is too large, and return whether it was rotated. The runtime must then reopen the log."""
     try:
         if log.stat().st_size < MAX_LOG_BYTES:
             return False

@@ -42,9 +42,10 @@ def folders_of(info: Mapping[str, str]) -> Folders:
 
 
 def write_configuration(folders: Folders, ipv6: ipaddress.IPv6Network | None = None) -> bool:
-    """Write ours unless there is one. Returns whether it was written. Blocking. Raises ``RuntimeFailure``.
+    """Write Podium's CNI configuration unless a configuration exists. Returns whether it was written.
 
-    ``ipv6``: the range of second addresses, in clusters with two IP families. Ours is replaced if it has none.
+    ``ipv6`` is the IPv6 pod range of a dual-stack cluster. Podium's own file is rewritten if it lacks that range.
+    Blocking. Raises ``RuntimeFailure``.
     """
     folder = folders.configuration
     try:

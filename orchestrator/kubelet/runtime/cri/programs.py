@@ -23,7 +23,7 @@ def now() -> float:
 
 
 def is_inside(pid: int, container_id: str) -> bool:
-    """Whether a process that the runtime named is one of this machine, and in the container."""
+    """Whether ``pid``, as the runtime reported it, is a process on this machine that belongs to the container."""
     try:
         return pid > 0 and container_id in (PROC / str(pid) / "cgroup").read_text()
     except OSError:
@@ -51,7 +51,7 @@ def end_program(first: int, container_id: str, command: list[str], began: float)
     leaders = []
     for pid in _processes():
         fields = stat_fields(pid)
-        # The runtime gives each program a session and makes it a child of the same process as the container's first.
+        # Each exec process leads its own session and has the same parent as the container's first process.
         if not fields or fields[PARENT : PARENT + 1] != parent or int(fields[SESSION]) != pid or pid == first:
             continue
         started = int(fields[STARTED]) * TICK_SECONDS

@@ -18,7 +18,7 @@ STATES = {api.CREATED: State.CREATED, api.RUNNING: State.RUNNING}
 
 
 def addresses_of(network: api.SandboxStatus.Network) -> tuple[str, str]:
-    """The IPv4 address first, whatever the order of the runtime. The second is "" if there is one address."""
+    """A sandbox's two addresses, IPv4 first whatever the runtime's order. The second is "" if there is only one."""
     found = [network.ip, *(one.ip for one in network.additional_ips)]
     first = next((ip for ip in found if "." in ip), found[0])
     return first, next((ip for ip in found if ":" in ip and ip != first), "")

@@ -65,7 +65,7 @@ NETWORK_SECONDS = 10.0
 """How long the runtime may take to read a new CNI configuration."""
 POLL_SECONDS = 0.05
 GRACE_SECONDS = 365 * 24 * 3600
-"""Given to the runtime with the stop signal, because the kubelet itself kills what does not end in time."""
+"""The stop timeout passed to the runtime. It is practically infinite, because the kubelet enforces grace periods."""
 
 log = Log(name="orchestrator.kubelet")
 
@@ -73,7 +73,7 @@ log = Log(name="orchestrator.kubelet")
 class CriRuntime:
     """``owner`` consists of the data directory's id and the node's name. ``root`` holds the files of pods.
 
-    ``ipv6`` is the range of their second addresses, where the runtime has no network yet.
+    ``ipv6`` is the IPv6 range of dual-stack pods in the CNI configuration that Podium writes.
     """
 
     def __init__(
@@ -204,7 +204,7 @@ class CriRuntime:
                 log.info("created the image of sandboxes", image=self._sandbox_image)
 
     async def create_sandbox(self, config: SandboxConfig) -> Sandbox:
-        await self._ensure_sandbox_image()  # A prune of images may have removed it.
+        await self._ensure_sandbox_image()  # An image prune may have removed the sandbox image.
         folder = self._root / config.pod_uid
         size, group = config.sharing.size if self._limits_pods else None, ""
         if size is not None:
@@ -230,7 +230,10 @@ class CriRuntime:
             await self._call("StopPodSandbox", api.SandboxId(pod_sandbox_id=sandbox.id), reason="RemoveFailed")
 
     async def _remove_sandboxes(self, pod_uid: str, *, only_failed: bool = False) -> None:
-        """Remove sandboxes with their containers. A sandbox that could not be started keeps its name until then."""
+        """Remove a pod's sandboxes with their containers.
+
+        A sandbox that failed to start blocks its name until removed.
+        """
         used = {one.pod_sandbox_id for one in await self._view.containers(pod_uid)} if only_failed else ()
         for sandbox in await self._view.sandboxes(pod_uid):
             if only_failed and (sandbox.state == api.READY or sandbox.id in used):

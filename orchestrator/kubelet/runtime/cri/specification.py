@@ -133,7 +133,7 @@ def _mount(mount: Mount) -> api.Mount:
 
 
 def translated(found: Mapping[str, int]) -> api.Resources:
-    """Resources by the names that Docker gives them."""
+    """Convert resource settings from the field names of Docker's ``HostConfig`` to a CRI message."""
     return api.Resources(
         cpu_period=found.get("CpuPeriod", 0),
         cpu_quota=found.get("CpuQuota", 0),

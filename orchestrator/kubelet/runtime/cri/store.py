@@ -47,7 +47,10 @@ async def _import(client: Client, image: OciImage) -> list[str]:
 
 
 async def remove(client: Client, name: str) -> None:
-    """Remove a name, and the image with its last one. Raises ``RuntimeFailure`` if a container uses the image."""
+    """Remove an image name, and the image too if that was its last name.
+
+    Raises ``RuntimeFailure`` if a container uses the image.
+    """
     complete = _tagged(full_name(name))
     found = await images.find(client, complete)
     if not found.id:

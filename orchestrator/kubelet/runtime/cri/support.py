@@ -28,6 +28,10 @@ SUPPORT = Support(
 
 
 def support_of(*, groups_policy: bool, pod_limits: bool) -> Support:
-    """``groups_policy``: the runtime knows the field. ``pod_limits``: pods have control groups of their own."""
+    """The supported fields.
+
+    ``groups_policy`` says that the runtime implements ``supplementalGroupsPolicy``, ``pod_limits`` that pods have their
+    own control groups.
+    """
     refused = {path: why for path, why in SUPPORT.refused.items() if not (groups_policy and path == GROUPS_POLICY)}
     return msgspec.structs.replace(SUPPORT, refused=refused, unenforced={} if pod_limits else SUPPORT.unenforced)

@@ -16,7 +16,10 @@ REASON = "FailedMount"
 
 
 async def unpack(client: Client, image: str, folder: Path) -> None:
-    """``image`` is an id of CRI, which is also the name of an image in containerd. Raises ``RuntimeFailure``."""
+    """Write the files of an image to ``folder``.
+
+    ``image`` is a CRI image id, which containerd also accepts as a name. Raises ``RuntimeFailure``.
+    """
     try:
         found = await _call(client, "images.v1.Images/Get", api.ImageName(name=image), api.NamedImage)
     except CallFailure as failure:

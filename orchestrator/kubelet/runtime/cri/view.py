@@ -93,7 +93,7 @@ class View:
         return reading.read_sandbox(listed, *self._addresses[listed.id])
 
     async def _container(self, listed: api.Container) -> Container | None:
-        """None if it was removed in the meantime."""
+        """The state of a listed container, from the cache if unchanged; None if it was removed since the listing."""
         seen = self._containers.get(listed.id)
         if seen is not None and seen.state is reading.STATES.get(listed.state, State.EXITED) is not State.CREATED:
             return seen
@@ -123,13 +123,13 @@ class View:
         return found
 
     async def refresh(self, identifier: str) -> None:
-        """Look again at a container that was looked at before. Other ids are ignored."""
+        """Fetch the state of a cached container again. Ids that are not in the cache are ignored."""
         if identifier in self._containers:
             with contextlib.suppress(RuntimeFailure):
                 await self.container(identifier)
 
     def is_running(self, container_id: str) -> bool:
-        """Whether a container ran when it was last looked at."""
+        """Whether the container was running when its state was last fetched."""
         seen = self._containers.get(container_id)
         return seen is not None and seen.state is State.RUNNING
 

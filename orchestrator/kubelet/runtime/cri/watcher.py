@@ -15,13 +15,13 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Notify
 
 CHECK_SECONDS = 10.0
-"""Interval at which everything is compared, in case an event was lost."""
+"""The interval at which all containers and sandboxes are listed and compared, in case an event was lost."""
 POLL_SECONDS = 1.0
-"""The same for a runtime without events, as in the Kubernetes kubelet."""
+"""Replaces ``CHECK_SECONDS`` for a runtime without events. The Kubernetes kubelet polls at this interval too."""
 REOPEN_SECONDS = 1.0
 """Delay before the event stream is opened again after an error."""
 SETTLE_SECONDS = (0.0, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0)
-"""Delays between looks at a container after its end: containerd tells of it before CRI shows it."""
+"""The delays between polls of a container that has exited: containerd sends the event before CRI shows the exit."""
 LIVE = int(api.RUNNING)
 """The state of a container that runs, also used for sandboxes."""
 NEW, MISSED = -1, -2
@@ -106,11 +106,11 @@ class Watcher:
             await asyncio.sleep(self._interval)
 
     async def _compare(self) -> None:
-        """Report the pods of which something differs from the last comparison."""
+        """Report the pods whose containers or sandboxes changed since the last comparison."""
         try:
             current = await self._current()
         except RuntimeFailure:
-            return  # ``check`` has reported it.
+            return  # ``check`` has already reported the runtime's failure.
         before = self._states
         # An object created during the list call may be missing from it, so it is kept for one more comparison.
         made = {identifier: (uid, MISSED) for identifier, (uid, state) in before.items() if state == NEW}

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 MAX_STARTS = 8
 """Sandboxes and containers that are started at once."""
 MAX_NETWORKS = 4
-"""Sandboxes that join the network at once, or leave it in one turn. More are no faster."""
+"""The most sandboxes that join the network at once, or leave it before waiting joins get a turn. More are no faster."""
 REQUEST_SECONDS = 120.0
 """Timeout of a request that does not stream, like ``runtimeRequestTimeout`` of the Kubernetes kubelet."""
 ANSWER_SECONDS = 10.0
@@ -40,7 +40,10 @@ class Engine:
         self._one_leaves = asyncio.Lock()
 
     def connect(self) -> aiodocker.Docker:
-        """A new client, for ``disconnect``. Raises ``RuntimeFailure`` for an unusable address."""
+        """Create a client, which the caller closes with ``disconnect``.
+
+        Raises ``RuntimeFailure`` for an unusable address.
+        """
         import aiodocker
         import aiohttp
 
@@ -58,12 +61,12 @@ class Engine:
             raise RuntimeFailure("EngineFailed", f"cannot use {self.address.url}: {failure}") from failure
 
     def joining(self) -> AbstractAsyncContextManager[None]:
-        """Hold while a sandbox joins the network."""
+        """A context manager to hold while a sandbox joins the network."""
         return self._network.take("join")
 
     @contextlib.asynccontextmanager
     async def leaving(self) -> AsyncIterator[None]:
-        """Hold while a sandbox leaves the network."""
+        """A context manager to hold while a sandbox leaves the network."""
         async with self._network.take("leave"), self._one_leaves:
             yield
 

@@ -47,7 +47,10 @@ class ImageUsers:
         self._accounts: dict[str, Accounts] = {}
 
     async def resolve(self, docker: aiodocker.Docker, config: ContainerConfig) -> tuple[ContainerConfig, str]:
-        """The configuration with the groups that it asks for, and the image's own user. Raises ``RuntimeFailure``."""
+        """Returns ``config`` with its groups set by ``supplementalGroupsPolicy``, and the image's default user.
+
+        Raises ``RuntimeFailure``.
+        """
         image = config.image_id
         if image not in self._names:
             self._names[image] = await images.user_of(docker, image)

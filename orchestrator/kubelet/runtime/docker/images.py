@@ -104,7 +104,7 @@ async def listed(docker: aiodocker.Docker) -> list[Image]:
 
 
 def named(shown: Mapping[str, Any]) -> list[str]:
-    """The names with a tag; if there is none, those with a digest."""
+    """The tagged names of an image, or its digests if it has no tag."""
     tags = [name for name in shown.get("RepoTags") or () if name != NO_TAG]
     return sorted(tags or (name for name in shown.get("RepoDigests") or () if not name.startswith("<none>")))
 

@@ -19,7 +19,10 @@ RELAY = "exec 3<>/dev/tcp/127.0.0.1/$1 4<&0 || exec 3<>/dev/tcp/::1/$1 4<&0 || e
 
 
 async def open_localhost(docker: aiodocker.Docker, sandbox_id: str, port: int) -> DockerSession:
-    """A connection, as the streams of a program beside the pod. Raises ``RuntimeFailure``."""
+    """Connect to a port on the pod's localhost through a relay container in the pod's network.
+
+    The session's stdin and stdout carry the connection. Raises ``RuntimeFailure``.
+    """
     host: dict[str, Any] = {
         "AutoRemove": True,
         "NetworkMode": f"container:{sandbox_id}",

@@ -83,7 +83,8 @@ class Lines:
 
 
 def entries_of_tail(entries: list[Entry], lines: int) -> int:
-    """How many of the last entries make the last ``lines`` lines. More than there are if earlier ones are needed."""
+    """The number of entries that make up the last ``lines`` lines; ``len(entries) + 1`` if earlier entries are
+    needed."""
     found = 0
     for count, entry in enumerate(reversed(entries)):
         if entry.text.endswith(b"\n") or count == 0:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     import aiodocker
 
 MORE = 8
-"""By how much the requested tail grows while its lines are longer than an entry."""
+"""The factor by which more entries are requested when the previous request did not cover enough lines."""
 
 
 class Closing:

@@ -122,7 +122,7 @@ def specification(owner: str, network: DockerNetwork, services: ipaddress.IPv4Ne
     borrowed = [one for one in SYSTEM if os.path.exists(one)]
     borrowed += [one for one in (prefix, python) if not any(map(Path(one).is_relative_to, borrowed))]
     source = files("orchestrator.routing").joinpath("socket_server.py").read_text()
-    # Pods remember the hardware address, so the next container has the same.
+    # Pods cache the MAC address, so every replacement container gets the same one.
     hardware = {"MacAddress": f"02:70:{services[1].packed.hex(':')}"}
     host = {
         "NetworkMode": network.name,

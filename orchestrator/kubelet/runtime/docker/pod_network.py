@@ -79,9 +79,9 @@ async def _create(docker: aiodocker.Docker, network: DockerNetwork) -> None:
 async def open_network(
     used: Engine, owner: str, wanted: ipaddress.IPv4Network | None, ipv6: ipaddress.IPv6Network | None = None
 ) -> DockerNetwork:
-    """Find or create the network of ``owner``. ``wanted`` None: an unused range. Raises ``RuntimeFailure``.
+    """Find or create the network of ``owner``. If ``wanted`` is None, a new network gets an unused range.
 
-    ``ipv6``: the range of second addresses, in clusters with two IP families.
+    ``ipv6`` is the IPv6 pod range of a dual-stack cluster. Raises ``RuntimeFailure``.
     """
     docker, name = used.connect(), named(owner)
     try:
@@ -164,8 +164,10 @@ def _prepare_gateway(bridge: str, network: ipaddress.IPv6Network) -> None:
 
 
 def settle(netlink: Any, bridge: str, network: ipaddress.IPv6Network) -> None:
-    """Make the bridge's own address usable before the first pod is connected. A node on another machine has this
-    address, and Docker cannot listen there for the pod's host ports otherwise."""
+    """Make the bridge's IPv6 address usable at once, by skipping duplicate address detection.
+
+    A joined node uses this address as its own. While it is tentative, Docker cannot bind a pod's host ports to it.
+    """
     for index in netlink.link_lookup(ifname=bridge):
         for held in netlink.get_addr(family=socket.AF_INET6, index=index):
             if held["flags"] & TENTATIVE and held.get_attr("IFA_ADDRESS") == str(network[1]):

@@ -38,7 +38,10 @@ class Privileges:
         self._asking = asyncio.Lock()
 
     async def grant(self, docker: aiodocker.Docker, host: dict[str, Any]) -> dict[str, Any]:
-        """The ``HostConfig`` of a container with what the machine has. Raises ``RuntimeFailure``."""
+        """A container's ``HostConfig`` without the capabilities that the machine withholds.
+
+        Raises ``RuntimeFailure``.
+        """
         if not host["Privileged"] and ALL not in host["CapAdd"]:
             return host
         async with self._asking:

@@ -51,7 +51,10 @@ def networks(settings: Shown | None) -> list[str]:
 
 
 def read_sandbox(shown: Shown) -> Sandbox:
-    """A sandbox without a network is not ready: its removal was interrupted, or a user disconnected it."""
+    """Parse a sandbox from the engine's inspect reply.
+
+    A sandbox without a network is not ready: its removal was interrupted, or a user disconnected it.
+    """
     labels = shown["Config"]["Labels"]
     settings = shown.get("NetworkSettings") or {}
     disconnected = settings.get("Networks") == {} and shown["HostConfig"]["NetworkMode"] != "host"
@@ -108,7 +111,10 @@ def _phase(state: Shown) -> tuple[State, int, str]:
 
 
 def read_figures(name: str, stats: Shown | None, started_at: float) -> ContainerFigures | None:
-    """None if the container is gone: the engine answers with zeros if it has ended, with nothing if it was removed."""
+    """Parse a container's CPU and memory usage; None if the container is gone.
+
+    The engine reports zeros for a container that has ended, and nothing for one that was removed.
+    """
     stats = stats or {}
     memory = stats.get("memory_stats") or {}
     cache = (memory.get("stats") or {}).get("inactive_file", 0)

@@ -20,7 +20,7 @@ def resources(config: ContainerConfig) -> dict[str, Any]:
 
 
 def limits(config: ContainerConfig | ContainerSize) -> dict[str, Any]:
-    """What may change while the container runs."""
+    """The CPU and memory settings of the ``HostConfig``, which can be changed while the container runs."""
     shares = config.cpu_request_millis * SHARES_PER_CPU // 1000
     # Without the minimum, a container that requests nothing would get as much as one that requests a whole CPU.
     found: dict[str, Any] = {"CpuShares": min(max(shares, MIN_SHARES), MAX_SHARES)}

@@ -78,7 +78,7 @@ log = Log(name="orchestrator.kubelet")
 
 class DockerRuntime:
     """``owner`` consists of the data directory's id and the node's name. ``root`` holds termination messages.
-    ``network`` "": Docker's default one.
+    ``network`` is the Docker network of pods; "" selects Docker's default network.
 
     While the engine does not answer, ``problem`` says so and every operation fails at once.
     """
@@ -104,7 +104,7 @@ class DockerRuntime:
         self._tasks: list[asyncio.Task[None]] = []
         self._answers = asyncio.Event()
         self._answers.set()
-        # Set unless there is a problem.
+        # This event is set while the engine answers.
         self._machine: Machine | None = None
         self._configs: dict[str, SandboxConfig] = {}
         self._messages: dict[str, str] = {}
@@ -153,7 +153,7 @@ class DockerRuntime:
             await disconnect(client)
 
     async def _remove_unborn(self) -> None:
-        """Remove containers that were never started, because the daemon died before."""
+        """Remove containers that a previous daemon created but did not start before it died."""
         for shown in await self._shown():
             if shown["State"]["Status"] == "created":
                 await self.remove_container(shown["Id"])
@@ -472,7 +472,7 @@ class DockerRuntime:
         await images.remove(self._docker, name)
 
     async def machine_usage(self) -> MachineUsage | None:
-        """None if the engine is reached by network, and so runs on another machine."""
+        """The usage of this machine; None if the engine is reached over the network and so runs on another machine."""
         return await asyncio.to_thread(machine_usage, self._root) if self._engine.address.socket is not None else None
 
     async def _figures(self, container: Container) -> ContainerFigures | None:

@@ -48,7 +48,7 @@ class DockerSession:
             raise BrokenPipeError from ended
 
     def _transport(self) -> Any:
-        """None: the connection has ended."""
+        """The asyncio transport of the connection; None if the connection has ended."""
         connection = self._stream._resp.connection
         return None if connection is None else connection.transport
 

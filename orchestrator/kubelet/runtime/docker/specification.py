@@ -43,7 +43,10 @@ def labels(owner: str, pod: SandboxConfig, attempt: int) -> dict[str, str]:
 
 
 def sandbox_spec(owner: str, pod: SandboxConfig, network: str = "", *, grouped: bool = False) -> Spec:
-    """``network`` "": Docker's default one. ``grouped``: the pod has a control group of its own."""
+    """The request that creates a sandbox container.
+
+    An empty ``network`` selects Docker's default network. ``grouped`` says that the pod has its own control group.
+    """
     host: Spec = {
         "RestartPolicy": {"Name": "no"},
         "IpcMode": "host" if pod.sharing.host_ipc else "shareable",

@@ -83,9 +83,10 @@ async def end_program(docker: aiodocker.Docker, container_id: str, pid: int) -> 
 
 
 def _number_inside(container_id: str, pid: int) -> str:
-    """The number that a program of exec has in its container; "" if this is not the engine's machine.
+    """The pid of an exec process inside its container's PID namespace; "" if the engine runs on another machine.
 
-    Rootless containers may have no control groups. But the parent is the container's shim, whose arguments name it.
+    Rootless containers may have no control groups, so the container is recognized by its id in the arguments of the
+    process's parent, the container's shim.
     """
     try:
         lines = Path(f"/proc/{pid}/status").read_text().splitlines()
@@ -97,7 +98,7 @@ def _number_inside(container_id: str, pid: int) -> str:
 
 
 def is_here(container_id: str, pid: int) -> bool:
-    """Whether a process of the engine's machine is one of this machine, and in the container."""
+    """Whether ``pid``, as the engine reported it, is a process on this machine that belongs to the container."""
     try:
         return container_id in Path(f"/proc/{pid}/cgroup").read_text()
     except OSError:

@@ -20,7 +20,7 @@ NEVER_RUN = ["-"]
 PIECE_BYTES = 1 << 20
 PLACES = ("etc/hostname", "etc/hosts", "etc/mtab", "etc/resolv.conf", "dev/console", ".dockerenv")
 PLACE_FOLDERS = ("dev/pts", "dev/shm", "dev", "etc", "proc", "sys")
-"""What the engine adds to each container, for its mounts."""
+"""The directories that the engine adds to every container as mount points."""
 
 
 async def unpack(docker: aiodocker.Docker, image: str, folder: Path) -> None:

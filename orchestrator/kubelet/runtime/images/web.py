@@ -55,7 +55,9 @@ def length_of(request: bytes) -> int:
 
 
 class Server:
-    """``everywhere``: it listens on all addresses of both IP families, and ``address`` is only what it says."""
+    """The HTTP server. With ``everywhere`` it listens on all IPv4 and IPv6 addresses, and ``address`` only appears in
+    responses.
+    """
 
     def __init__(self, address: str, port: int, name: str, everywhere: bool = False) -> None:
         self.name, self.address = name, address

@@ -11,7 +11,8 @@ RESERVED = 2
 
 
 class Addresses:
-    """Assigns addresses in turn. ``start`` differs between the data directories of a machine."""
+    """Assigns addresses round robin from the offset ``start``, which differs between the data directories of a
+    machine."""
 
     def __init__(self, network: ipaddress.IPv4Network = LOOPBACK, start: int = 0) -> None:
         self.network = network

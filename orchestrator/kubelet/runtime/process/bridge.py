@@ -51,9 +51,10 @@ log = Log(name="orchestrator.network")
 
 
 class BridgeNetwork:
-    """``network`` None: an unused network of ``POOL``, the same at each start if possible.
+    """The pod network of one data directory: a bridge, and a network namespace for each pod.
 
-    ``ipv6`` has the second addresses of pods, for clusters with two IP families.
+    If ``network`` is None, an unused network of ``POOL`` is chosen, the same at each start if possible. ``ipv6`` is the
+    IPv6 pod range of a dual-stack cluster.
     """
 
     shared = False
@@ -164,7 +165,7 @@ class BridgeNetwork:
 
 
 def add_ipv6(netlink: IPRoute, index: int, address: str, length: int) -> None:
-    """Without effect if the interface has the address."""
+    """Add an IPv6 address to an interface, unless the interface already has it."""
     held = {one.get_attr("IFA_ADDRESS") for one in netlink.get_addr(family=socket.AF_INET6, index=index)}
     if address not in held:
         netlink.addr("add", index=index, address=address, prefixlen=length, flags=AT_ONCE)

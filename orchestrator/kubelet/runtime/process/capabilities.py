@@ -12,7 +12,7 @@ NAMES = (
     *("MAC_OVERRIDE", "MAC_ADMIN", "SYSLOG", "WAKE_ALARM", "BLOCK_SUSPEND", "AUDIT_READ", "PERFMON", "BPF"),
     "CHECKPOINT_RESTORE",
 )
-"""In the order of ``linux/capability.h``."""
+"""The names of the capabilities, in the order of their numbers in ``linux/capability.h``."""
 
 
 def dropped(add: Iterable[str], drop: Iterable[str]) -> list[int]:

@@ -78,7 +78,10 @@ def shim_pid(folder: Path) -> int:
 
 
 def make_container(folder: Path, made: Made, config: ContainerConfig, working_dir: str) -> None:
-    """Volumes are symbolic links, unless the shim mounts them."""
+    """Create a container's directory and ``container.json``.
+
+    Volumes become symbolic links unless the shim mounts them.
+    """
     root = folder / "root"
     folder.mkdir(exist_ok=True, mode=0o755)
     root.mkdir(exist_ok=True)

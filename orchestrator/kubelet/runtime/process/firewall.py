@@ -78,7 +78,7 @@ def _insert(program: str, wanted: Sequence[Rule]) -> str:
 
 
 def _names(network: str) -> tuple[str, str]:
-    """The program and the family of nftables for a network."""
+    """The iptables command and the nftables family for the IP version of ``network``."""
     return ("ip6tables", "ip6") if ":" in network else ("iptables", "ip")
 
 
@@ -160,12 +160,15 @@ def rules(bridge: str, network: str) -> list[Rule]:
 
 
 def _of_services(bridge: str) -> Rule:
-    """Accepts connections to a Service: only their destination was translated."""
+    """The rule that accepts connections to a Service, which it recognizes by their translated destination (DNAT)."""
     return ("filter", "FORWARD", ["-o", bridge, "-m", "conntrack", "--ctstate", "DNAT", "-j", "ACCEPT"])
 
 
 def ruleset(bridge: str, network: str, others: Sequence[str] = ()) -> str:
-    """The nftables rules, in a table with the name of the bridge. Pods show ``others`` their own addresses."""
+    """The nftables rules, in a table with the name of the bridge.
+
+    Traffic from pods to the ranges ``others`` is not masqueraded.
+    """
     chain = "type nat hook postrouting priority srcnat;"
     family = _names(network)[1]
     seen = f"{family} daddr {{ {', '.join(others)} }} accept; " if others else ""

@@ -19,9 +19,10 @@ RELAYS: dict[str, type[TcpRelay] | type[UdpRelay]] = {"TCP": TcpRelay, "UDP": Ud
 
 
 class HostPorts:
-    """``shared``: pods use the ports of the machine, so a program that listens on all addresses needs no relay.
+    """Forwards the host ports of a node's pods through relays.
 
-    There a port is forwarded only after the program listens, because the relay could take the port from it.
+    With ``shared``, pods use the machine's ports, so a program that listens on all addresses needs no relay. A port is
+    then forwarded only after the program listens, because the relay could otherwise take the program's port.
     """
 
     def __init__(self, *, shared: bool) -> None:

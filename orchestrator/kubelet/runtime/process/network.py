@@ -22,7 +22,7 @@ class PodNetwork(Protocol):
     """Whether pods share the ports of the machine."""
 
     def ipv6_of(self, ip: str) -> str:
-        """The second address of the pod with the address ``ip``; "" in clusters with one IP family."""
+        """The IPv6 address of the pod with the IPv4 address ``ip``; "" in single-stack clusters."""
         ...
 
     def command(self, config: SandboxConfig, folder: Path, command: list[str]) -> list[str]:

@@ -23,7 +23,8 @@ Address = tuple[str, int]
 class TcpRelay:
     """Listens from ``open`` to ``close``, which also ends the open connections.
 
-    Each connection is for the first of ``backs`` that accepts it: the program may listen by one IP family only.
+    Each connection to ``front`` is forwarded to the first address in ``backs`` that accepts it, because the program may
+    listen on only one IP family.
     """
 
     def __init__(self, front: Address, *backs: Address) -> None:
@@ -81,8 +82,11 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
 
 
 class UdpRelay(asyncio.DatagramProtocol):
-    """Gives each client a socket of its own, by which replies find their way back. Nothing says whether a program gets
-    the datagrams, so only the first of ``backs`` counts."""
+    """Forwards datagrams from ``front`` to a pod, through one socket for each client so that replies can be routed
+    back.
+
+    UDP does not tell whether a program receives the datagrams, so only the first address in ``backs`` is used.
+    """
 
     def __init__(self, front: Address, *backs: Address) -> None:
         self._front = front
@@ -124,7 +128,7 @@ class UdpRelay(asyncio.DatagramProtocol):
 
 
 def _bound(front: Address) -> socket.socket:
-    """``::`` is every address of IPv6 alone, as for TCP: the pod may have another port for IPv4."""
+    """A UDP socket bound to ``front``. As for TCP, ``::`` covers only IPv6, because IPv4 may have its own host port."""
     made = socket.socket(socket.AF_INET6 if ":" in front[0] else socket.AF_INET, socket.SOCK_DGRAM)
     try:
         made.setblocking(False)

@@ -74,7 +74,8 @@ from orchestrator.kubelet.volumes.limits import used_bytes
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 NANO = 1e-9
 SEEN = Path("/run/podium")
-"""Where containers with a user of their own find their files."""
+"""Where the files of a container that runs as another user are mounted, because only root may enter the data
+directory."""
 
 
 class _Pod:

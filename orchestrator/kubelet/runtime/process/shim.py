@@ -168,8 +168,8 @@ class Shim:
     def end_orphans(self, ended: Process) -> None:
         """Kill what an ended container left behind in sessions of its own, such as daemons.
 
-        They have become children of the shim. The working directory that the environment names tells their container;
-        a process without it is killed after the last container of the pod.
+        Such processes have become children of the shim. ``PODIUM_ROOT`` in their environment identifies their
+        container. A process without that variable is killed when the pod's last container ends.
         """
         if ended.connection is not None:
             return

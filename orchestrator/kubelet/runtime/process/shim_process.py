@@ -55,10 +55,11 @@ while [ $# -gt 0 ]; do
     shift 2
 done
 """
-"""The script that mounts the files of a container where any user may enter. Arguments: the place below ``/run/podium``,
-the container's directory, and for each volume its source and the path in the container.
+"""The script that mounts the files of a container at a path that any user can access. Arguments: the place below
+``/run/podium``, the container's directory, and for each volume its source and the path in the container.
 
-The mounts are those of the pod alone, which has a mount namespace."""
+The mounts are those of the pod alone, which has a mount namespace.
+"""
 
 
 def start_ticks(pid: int) -> int:
@@ -110,7 +111,7 @@ class Process:
         self.backlog = b""
         self.close_input_after = False
         self.once = bool(spec.get("stdin_once")) or connection is not None
-        """Whether the input ends with the client that writes it."""
+        """Whether stdin is closed when the client that writes to it disconnects."""
 
     def start(self) -> str:
         tty = bool(self.spec.get("tty"))
@@ -154,7 +155,8 @@ class Process:
                 _signal.signal(number, _signal.SIG_DFL)
             setrlimit(RLIMIT_CORE, (0, 0))
             if self.spec.get("memory"):
-                setrlimit(RLIMIT_DATA, (self.spec["memory"], RLIM_INFINITY))  # a resize may raise it
+                # Only the soft limit is set, so that a resize can raise it.
+                setrlimit(RLIMIT_DATA, (self.spec["memory"], RLIM_INFINITY))
             os.umask(0o022)
             self.mount()
             confine(self.spec.get("dropped") or (), bool(self.spec.get("no_new_privileges")))
