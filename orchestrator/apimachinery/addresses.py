@@ -24,7 +24,11 @@ _LEADING_ZEROS = re.compile(r"(?<![0-9a-fA-F:])0+(?=[0-9])")
 
 
 def address_errors(path: Path, text: str, *, canonical: bool = False) -> list[FieldError]:
-    """``canonical``: fields that are newer than this validation take only the canonical form, such as ``fe80::1``."""
+    """The errors in an IP address.
+
+    With ``canonical``, only the canonical form is valid, such as ``fe80::1``. Fields that are newer than this
+    validation require that form.
+    """
     return [invalid(path, text, fault) for fault in _address_faults(text, canonical)]
 
 
@@ -33,8 +37,10 @@ def network_errors(path: Path, text: str, *, canonical: bool = False) -> list[Fi
 
 
 def endpoint_errors(path: Path, text: str) -> list[FieldError]:
-    """Addresses that make no sense as a destination. Upstream refuses loopback addresses too, but pods may have them
-    here."""
+    """The errors for an IP address that cannot be the destination of traffic.
+
+    Upstream refuses loopback addresses too, but in Podium a pod may have one.
+    """
     return [invalid(path, text, fault) for fault in _endpoint_faults(text)]
 
 

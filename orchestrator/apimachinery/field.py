@@ -90,7 +90,7 @@ _WITHOUT_VALUE = frozenset(
 
 
 OMITTED = object()
-"""The value of an error whose message does not show it."""
+"""Marks a field error whose message does not show the field's value."""
 
 
 class FieldError(msgspec.Struct, frozen=True):

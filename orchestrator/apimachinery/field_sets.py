@@ -30,7 +30,7 @@ def in_order(fields: FieldSet) -> FieldSet:
 
 
 def _place(key: str) -> tuple[str, Any]:
-    """Numbers in the keys of list elements are compared as numbers."""
+    """The sort key for a key of a field set. Numbers in the keys of list elements are compared as numbers."""
     kind, _, rest = key.partition(":")
     if kind != "k":
         return kind, rest

@@ -13,12 +13,12 @@ MIN_BYTES = 64
 MAX_LABELS = 16_384
 """Cached label sets: enough for all pod templates in use."""
 MAX_PARTS = 16_384
-"""Cached parts, about 1 KB each; cleared when the process is idle. Enough for the nodes or pods that change at once:
-with half as many, informers miss 40 % of the statuses while 5,000 nodes start."""
+"""The number of cached parts, about 1 KB each; the cache is cleared when the process is idle. It must hold the nodes or
+pods that change at once: with half as many, informers miss 40 % of the statuses while 5,000 nodes start."""
 
 MAX_REVISIONS = 4096
-"""Revisions per generation. At 10,000 revisions a second, a reader that is half a second behind still finds them. They
-keep about as many parts alive as the cache above."""
+"""The number of revisions in each generation of ``_RecentRevisions``. At 10,000 revisions a second, a reader that is
+half a second behind still finds its revision. The generations keep about ``MAX_PARTS`` parts alive."""
 
 
 @lru_cache(MAX_PARTS)

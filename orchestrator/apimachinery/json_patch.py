@@ -40,7 +40,7 @@ def apply(doc: Any, patch: Any) -> Any:
 
 
 def _json_kind(patch: Any) -> str:
-    """Go's name for the type of the first value that is not an operation."""
+    """Go's name for the JSON type of a malformed patch or, in a list, of the first element that is not an object."""
     if isinstance(patch, list):
         odd = next((item for item in patch if not isinstance(item, dict)), None)
         return "array" if isinstance(odd, list) else _json_kind(odd)

@@ -166,7 +166,7 @@ class Mapped(Layout):
         elif new is ABSENT:
             removed[child.key] = child.layout.added(old) if isinstance(old, (dict, list)) else MEMBER
         elif old.__class__ is not new.__class__ and old and new and _has_container(old, new):
-            changed[child.key] = MEMBER  # A custom object of the wrong shape, which its validation refuses.
+            changed[child.key] = MEMBER  # A custom object has the wrong type here; validation refuses it.
         elif old != new:
             more, less = child.layout.compare(old, new)
             if more is not None:

@@ -112,7 +112,7 @@ _IMMUTABLE = ("name", "namespace", "uid", "creationTimestamp", "deletionTimestam
 
 
 def _masked(base: str) -> str:
-    """``generateName`` for validation. It may end in a dash, because the suffix follows."""
+    """Makes ``generateName`` fit for name validation by masking a final dash, which is legal since a suffix follows."""
     return f"{base[:-2]}a" if len(base) > 1 and base.endswith("-") else base
 
 

@@ -43,7 +43,7 @@ def decode_lightly(part: bytes, revision: int = 0) -> Object:
     except msgspec.ValidationError:
         metadata = decode_part(part)
     else:
-        if part[0] != _MAP | len(metadata):  # it has fields that were skipped
+        if part[0] != _MAP | len(metadata):  # The decoder skipped fields that it does not know.
             metadata = decode_part(part)
     if revision:
         metadata["resourceVersion"] = str(revision)

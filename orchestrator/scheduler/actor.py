@@ -343,8 +343,11 @@ class Scheduler(Actor):
         self._recorder.events(bound)
 
     def _volume_writes(self, work: VolumeWork) -> list[Request]:
-        """A volume is taken only if unchanged since it was seen free. A provisioner acts on the claim's selected
-        node."""
+        """The requests that reserve free volumes for a pod's claims, and that set the selected node on claims to
+        provision.
+
+        A volume is reserved only if it has not changed since the scheduler saw it free.
+        """
         at = work.assignment
         writes = [take_volume(volume, claim) for volume, claim in work.plan.taken]
         writes += [select_node(claim, at.node) for claim in work.plan.made if claim.selected_node != at.node]
@@ -371,8 +374,8 @@ class Scheduler(Actor):
         return Involved("v1", "Pod", namespace, name, uid, self._revision(key))
 
     def _refusal(self, refusal: Refusal, now: str) -> list[Request]:
-        """Records the event, and returns the patch of the pod's status and the condition and deletion of each
-        victim."""
+        """Records the FailedScheduling event, and returns the requests that patch the pod's status and that mark and
+        delete each preemption victim."""
         about = self._about(refusal.key, refusal.uid)
         self._recorder.event(about, WARNING, "FailedScheduling", refusal.message, action="Scheduling")
         view = self._caches[PODS.label].get_key(refusal.key)

@@ -229,7 +229,7 @@ class Run:
         return columns
 
     def _groups(self) -> tuple[int, SpreadGroups | HardGroups | None]:
-        """(weight of the groups' scores, groups or None)"""
+        """The weight of the groups' scores, and the groups of nodes; the groups are None if this run cannot use any."""
         if not self._filter_sessions and len(self._score_sessions) == 1:
             weight, soft = self._score_sessions[0]
             return weight, soft.groups(self.feasible) if isinstance(soft, SoftSession) else None

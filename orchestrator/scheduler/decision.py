@@ -50,7 +50,7 @@ class Decision:
 
 
 class Rejections:
-    """Collects the results of filters in order. The first filter that rejects a node removes it for the later ones."""
+    """Collects the results of filters in order. A node counts only for the first filter that rejects it."""
 
     def __init__(self, present: Mask) -> None:
         self.open: Mask = present.copy()

@@ -278,7 +278,7 @@ class Engine:
             pods = pods[len(columns) :]
 
     def _claims_for(self, shape: Shape) -> ClaimBindings | None:
-        """None unless pods of this shape get devices."""
+        """The ``ClaimBindings`` if pods of this shape need devices, else None."""
         if self._claims is None or self._profiles[shape.scheduler].device_seconds is None:
             return None
         return self._claims if self._claims.devices.concerns(shape) else None
@@ -290,7 +290,7 @@ class Engine:
         return postponed
 
     def _nominated(self, run: Run, pod: Waiting) -> list[int]:
-        """A pod goes to its nominated node if that is feasible, without comparing scores."""
+        """The column of the pod's nominated node if that node is feasible, else nothing. Scores are not compared."""
         column = self.snapshot.columns.get(pod.nominated)
         return [column] if column is not None and run.feasible[column] else []
 

@@ -130,7 +130,7 @@ class Filter(ABC):
     scope: ClassVar[Scope] = Scope.CLUSTER
 
     def applies(self, shape: Shape, snapshot: Snapshot) -> bool:
-        """False: the filter currently accepts every node for pods of this shape, and is skipped."""
+        """Whether the filter must run. Return False if it currently accepts every node for pods of this shape."""
         return True
 
     def refuses(self, shape: Shape, snapshot: Snapshot) -> str:

@@ -161,7 +161,10 @@ def _selects(terms: Iterable[PodTerm], pod: Shape, namespaces: NamespaceLabels) 
 
 
 def _claim(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
-    """Only the pod's own claims count, and only nodes that are new or have changed labels."""
+    """Whether the event may help a pod that waits for volumes.
+
+    A claim event helps only for the pod's own claims, and a node event only for a new node or changed labels.
+    """
     match event.change:
         case Change.CLAIM:
             return any(event.claim == f"{shape.namespace}/{mount.name}" for mount in shape.claims)
@@ -183,7 +186,8 @@ def _disks(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
 
 
 def _devices(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
-    """Of the claims that free no devices, only the pod's own count."""
+    """Whether the event may help a pod that waits for devices. A changed claim that frees no devices helps only if it
+    is the pod's own."""
     if event.change is Change.DEVICE_CLAIM:
         names = shape.device_claims.names if shape.device_claims is not None else ()
         return any(event.claim == f"{shape.namespace}/{name}" for name in names)

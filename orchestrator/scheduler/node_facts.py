@@ -68,7 +68,7 @@ def _allocatable(*resources: tuple[str, Any]) -> Amounts:
 
 
 class _Status(msgspec.Struct):
-    """The fields stay encoded: they are compared, not read."""
+    """The fields of a Node's status that placement reads. They stay encoded, because they are only compared."""
 
     allocatable: msgspec.Raw = msgspec.Raw()
     capacity: msgspec.Raw = msgspec.Raw()

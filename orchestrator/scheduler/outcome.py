@@ -87,5 +87,5 @@ class Outcome:
     """Pods that lost their node because of their claims, with the message."""
 
     def __bool__(self) -> bool:
-        """Whether there is something for a batch. ResourceClaims are written apart from it."""
+        """Whether there is anything to send in a batch of API requests. ResourceClaims are written separately."""
         return bool(self.assignments or self.refusals or self.volumes)

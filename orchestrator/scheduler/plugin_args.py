@@ -189,7 +189,7 @@ class VolumeBindingArgs(Args, frozen=True):
 
 class DynamicResourcesArgs(Args, frozen=True):
     filter_timeout: str = "10s"
-    """Without effect: the search is limited by its steps."""
+    """Accepted but ignored: the device search is limited by a number of steps, not by time."""
     binding_timeout: str = "10m"
 
     @property

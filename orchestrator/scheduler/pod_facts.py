@@ -48,8 +48,10 @@ _NO_STATUS = _Status()
 
 
 class PodFacts(msgspec.Struct, frozen=True, gc=False):
-    """One pod at one revision. Does not refer to its View, which caches it: a reference cycle would need the
-    collector."""
+    """The fields of one pod at one revision.
+
+    It does not refer to the View that caches it, because only the garbage collector could free such a cycle.
+    """
 
     key: str
     uid: str
@@ -76,7 +78,8 @@ class PodFacts(msgspec.Struct, frozen=True, gc=False):
 
 
 def pod_facts(view: View) -> PodFacts:
-    """Call through ``View.facts``, which keeps the result for each revision."""
+    """Decodes the fields that the scheduler reads. Call it through ``View.facts``, which caches the result per
+    revision."""
     meta, status, spec = view.meta, _read_status(view), _rest(view.encoded.rest).spec
     return PodFacts(
         key=view.key,

@@ -47,7 +47,11 @@ P = TypeVar("P", bound=Args)
 
 
 def profiles(configuration: SchedulerConfiguration) -> list[Profile]:
-    """Raises ConfigurationError if an installed plugin is no Filter or Score, or not what its extension point needs."""
+    """Builds the configured profiles.
+
+    Raises ConfigurationError if an installed plugin is neither a Filter nor a Score, or does not fit its extension
+    point.
+    """
     return [_Maker(each, configuration.offers).profile() for each in configuration.profiles]
 
 

@@ -26,7 +26,7 @@ from orchestrator.scheduler.snapshot import Ints, Mask, Placed, Snapshot
 from orchestrator.scheduler.volume_facts import claim_facts, class_facts, volume_facts, volume_limits
 
 RANKED = 3
-"""The best nodes, whose scores are shown beside those of the chosen one."""
+"""The number of best nodes whose scores are shown beside those of the chosen node."""
 WORKLOADS = {
     "ReplicaSet": "replicasets",
     "StatefulSet": "statefulsets",
@@ -34,12 +34,13 @@ WORKLOADS = {
 }
 
 Objects = Mapping[str, Sequence[Encoded]]
-"""By resource, such as ``pods``."""
+"""The cluster's objects by resource name, such as ``pods``."""
 
 
 @dataclass(frozen=True, slots=True)
 class Ranked:
-    """``scores``: the weighted score of each plugin that does not rate all ranked nodes alike."""
+    """A node with its total score. ``scores`` has the weighted score of each plugin that rates the ranked nodes
+    differently."""
 
     node: str
     total: int

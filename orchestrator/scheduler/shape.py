@@ -96,7 +96,7 @@ class Shape:
     claims: tuple[Mount, ...] = field(default=())
     disks: tuple[Disk, ...] = field(default=())
     device_claims: DeviceClaims | None = None
-    """A pending pod with ResourceClaims has a shape of its own."""
+    """The pod's ResourceClaims. A pending pod that has any does not share its shape with other pods."""
     extended: bool = False
     """Whether it requests an extended resource, which a DeviceClass may provide."""
 
@@ -125,7 +125,7 @@ def _placement_volume(volume: Object, pod: str) -> Object:
 
 
 def shape_key(spec: Object, namespace: str, labels: Labels, default_selector: Object | None, pod: str = "") -> str:
-    """Equal for pods that placement treats alike."""
+    """The cache key of a shape: pods that placement treats alike have the same key."""
     return json.dumps([namespace, labels, placement_spec(spec, pod), default_selector], sort_keys=True)
 
 

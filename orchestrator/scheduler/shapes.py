@@ -19,7 +19,7 @@ EPHEMERAL = b"\xa9ephemeral"
 """The field name of an ephemeral volume in an encoded spec. The claims of such a pod are named after it, so pods that
 differ only in name do not share a shape."""
 RESOURCE_CLAIMS = b"\xaeresourceClaims"
-"""The field name in an encoded spec."""
+"""The MessagePack encoding of the field name ``resourceClaims``, for searching an encoded spec."""
 
 
 class Shapes:

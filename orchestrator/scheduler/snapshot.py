@@ -48,7 +48,7 @@ class Placed:
     """The encoded part of the Pod from which its shape was read, shared with the cache; empty while the pod is
     assumed."""
     pods: PodClass | None = None
-    """The class in which ``counters`` counts the pod while its node is known."""
+    """The ``PodClass`` (namespace and labels) under which the pod is counted while its node is in the snapshot."""
 
 
 @dataclass(slots=True, eq=False)
@@ -198,8 +198,10 @@ class Snapshot:
         return self._used[self.resource(name)][: self.size]
 
     def label(self, key: str) -> LabelColumn:
-        """The ids of a label's values for all columns (slice them to ``size``). For a topology key they are its
-        domains."""
+        """The value of the label ``key`` on each node, as an integer id. Slice the array to ``size``.
+
+        If ``key`` is a topology key, each id identifies a topology domain.
+        """
         known = self._labels.get(key)
         if known is None:
             known = self._labels[key] = LabelColumn(np.zeros(len(self.present), np.int64))

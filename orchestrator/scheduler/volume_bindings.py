@@ -15,7 +15,7 @@ class _Binding:
 
 
 class VolumeBindings:
-    """By pod uid. Bounded by the number of assumed pods."""
+    """Tracks the pods that wait for their volumes, by pod uid, with at most one entry per assumed pod."""
 
     def __init__(self, volumes: Volumes) -> None:
         self._volumes = volumes
@@ -43,7 +43,8 @@ class VolumeBindings:
         return min((binding.deadline for binding in self._bindings.values()), default=None)
 
     def follow(self, now: float) -> tuple[list[Assignment], list[Assignment]]:
-        """(pods whose volumes are bound, pods whose volumes failed or timed out). The former are no longer followed."""
+        """Returns the pods whose volumes are bound, which are no longer tracked, and the pods whose volumes failed or
+        timed out."""
         bound: list[Assignment] = []
         lost: list[Assignment] = []
         for uid, binding in list(self._bindings.items()):

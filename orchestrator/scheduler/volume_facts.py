@@ -104,7 +104,7 @@ class CapacityFacts:
     storage_class: str
     size: int
     terms: tuple[NodeTerm, ...] | None
-    """The nodes; None: all."""
+    """The node selector terms for the nodes that can use this storage; None means all nodes."""
 
 
 def claim_facts(claim: Object) -> ClaimFacts:

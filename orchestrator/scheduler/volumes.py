@@ -34,7 +34,10 @@ class VolumePlan:
 
 @dataclass(slots=True, eq=False)
 class Volumes:
-    """Objects by key or name. ``users``: claim key -> uid -> column of the placed pods that use the claim."""
+    """The claims, volumes and storage classes that the scheduler knows, by key or name.
+
+    ``users`` maps a claim's key to the placed pods that use it, each as its uid and its node's snapshot column.
+    """
 
     claims: dict[str, ClaimFacts] = field(default_factory=dict)
     volumes: dict[str, VolumeFacts] = field(default_factory=dict)
@@ -177,8 +180,10 @@ def _refused(claim: ClaimFacts, pod: str | bool) -> str:
 def choose(
     claims: Iterable[ClaimFacts], volumes: Volumes, usable: dict[str, bool]
 ) -> tuple[list[tuple[VolumeFacts, ClaimFacts]], list[ClaimFacts]]:
-    """Assigns volumes to claims, the smallest claims first: (assigned pairs, claims left). ``usable``: on one node, by
-    volume."""
+    """Assigns volumes to claims, the smallest claims first. Returns the assigned pairs and the remaining claims.
+
+    ``usable`` says for each volume name whether the node in question can use that volume.
+    """
     taken: list[tuple[VolumeFacts, ClaimFacts]] = []
     left: list[ClaimFacts] = []
     used: set[str] = set()

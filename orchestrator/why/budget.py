@@ -21,7 +21,7 @@ def covers(budget: Object, pod: Object) -> bool:
 
 
 def why_drain(node: Object) -> Search[Reason | None]:
-    """``why_node``; for a cordoned node also the budget that keeps pods on it."""
+    """Like ``why_node``, but for a cordoned node it also names the disruption budget that blocks its drain."""
     found = why_node(node)
     if found is None or not node["spec"].get("unschedulable") or not is_true(node, "Ready"):
         return found
@@ -38,7 +38,7 @@ def why_drain(node: Object) -> Search[Reason | None]:
 
 
 def why_budget(budget: Object) -> Search[Reason | None]:
-    """A budget that allows no eviction blocks drains."""
+    """Explains why a disruption budget allows no eviction, which blocks drains."""
     status, spec = budget.get("status") or {}, budget["spec"]
     name = title(PODDISRUPTIONBUDGETS, budget)
     selector, namespace = spec.get("selector") or {}, budget["metadata"]["namespace"]

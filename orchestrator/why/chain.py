@@ -27,13 +27,16 @@ MAX_CAUSES = 8
 
 
 class Step(msgspec.Struct, frozen=True):
-    """One write. ``time`` and ``by`` are "" where it is older than the history. ``cause``: a revision, or 0."""
+    """One write. ``time`` and ``by`` are "" if the write is older than the retained history.
+
+    ``cause`` is the revision that caused the write, or 0.
+    """
 
     revision: int
     time: str
     by: str
     did: str
-    """Such as ``created pod/web``."""
+    """The action as text, such as ``created pod/web``."""
     subject: Subject
     cause: int = 0
     fields: tuple[str, ...] = ()

@@ -181,7 +181,7 @@ def _crash(pod: Object, container: Object, status: Object, waiting: Object) -> S
 
 
 def why_not_ready(pod: Object) -> Search[Reason | None]:
-    """Containers run, but the pod gets no traffic."""
+    """Explains a pod whose containers run but which is not ready, and so gets no traffic."""
     name = title(PODS, pod)
     lingering = _lingering(pod)
     if lingering is not None:
@@ -204,7 +204,7 @@ def why_not_ready(pod: Object) -> Search[Reason | None]:
 
 
 def _unprobed(pod: Object, container: Object) -> Reason:
-    """A container whose readiness probe has no result."""
+    """Explains a container whose readiness probe has no result yet."""
     name, probe = container["name"], container.get("readinessProbe") or {}
     said = f"{title(PODS, pod)} is not ready: container {name}"
     delay = probe.get("initialDelaySeconds")
@@ -216,7 +216,7 @@ def _unprobed(pod: Object, container: Object) -> Reason:
 
 
 def _lingering(pod: Object) -> Reason | None:
-    """A pod that should end, and of whose containers some have succeeded while others go on."""
+    """Explains a pod that does not complete because some of its containers have ended while others still run."""
     statuses = (pod.get("status") or {}).get("containerStatuses") or ()
     done = [one["name"] for one in statuses if "terminated" in (one.get("state") or {})]
     running = [one["name"] for one in statuses if "running" in (one.get("state") or {})]

@@ -35,7 +35,7 @@ PROTECTION = {
 
 
 def why_deleting(kind: Kind, obj: Object) -> Search[Reason | None]:
-    """None if the object is not being deleted, or nothing holds it."""
+    """Explains why a deleted object still exists; None if it is not being deleted, or if nothing blocks its removal."""
     meta = obj["metadata"]
     if not meta.get("deletionTimestamp"):
         return None
@@ -70,7 +70,7 @@ def why_deleting(kind: Kind, obj: Object) -> Search[Reason | None]:
 
 
 def _instances(name: str, definition: Object) -> Search[Reason | None]:
-    """A CustomResourceDefinition stays until all of its objects are gone."""
+    """Explains a deleted CustomResourceDefinition, which stays until all of its objects are gone."""
     held = yield from _first_held([_kind_of(definition)], "")
     return (
         None if held is None else Reason(f"{name} was deleted, and waits for its objects: {held.sentence}", held.next)
@@ -84,7 +84,7 @@ def _kind_of(definition: Object) -> Kind:
 
 
 def _first_held(kinds: Iterable[Kind], namespace: str) -> Search[Reason | None]:
-    """Why the first object of these kinds that was deleted is still there."""
+    """Explains the first object of these kinds whose deletion is blocked."""
     for kind in kinds:
         for one in (yield from items(kind, namespace)):
             held = yield from why_deleting(kind, one)

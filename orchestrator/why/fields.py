@@ -47,7 +47,7 @@ def _digest(obj: Object) -> Object:
 
 
 def _status(status: Object, *, of_pod: bool) -> Object:
-    """Each condition and each container as one short text."""
+    """A summary of the status without times, in which each condition and each container is one short text."""
     digest = {name: _timeless(value) for name, value in status.items() if name not in ROUTINE and not _is_time(name)}
     for name in STATUSES if of_pod else ():
         if items := _maps(status.get(name)):
@@ -60,7 +60,7 @@ def _status(status: Object, *, of_pod: bool) -> Object:
 
 
 def _maps(items: Any) -> list[Object]:
-    """The status of a custom object can have any form."""
+    """The dicts in ``items`` if it is a list, else none: the status of a custom object can have any form."""
     return [one for one in items if isinstance(one, dict)] if isinstance(items, list) else []
 
 

@@ -41,7 +41,7 @@ def why_quota(quota: Object) -> Reason | None:
 
 
 def why_request(request: Object) -> Reason | None:
-    """A certificate that was asked for."""
+    """Explains a CertificateSigningRequest."""
     name, status = title(CERTIFICATESIGNINGREQUESTS, request), request.get("status") or {}
     found = {one["type"]: one for one in status.get("conditions") or ()}
     for type in ("Denied", "Failed"):
@@ -64,7 +64,7 @@ def why_request(request: Object) -> Reason | None:
 
 
 def why_conditions(kind: Kind, obj: Object) -> Reason | None:
-    """The first condition that should be True and is not, for objects of any kind, also custom ones."""
+    """Explains an object of any kind, also a custom one, by its first condition that should be True and is not."""
     found = {one["type"]: one for one in _conditions(obj) if one.get("status") != "True"}
     for type in GOOD:
         if type in found:

@@ -27,7 +27,7 @@ def why_policy(policy: Object) -> Search[Reason | None]:
 
 
 def why_isolated(name: str, service: Object, pods: Sequence[Object]) -> Search[Reason | None]:
-    """Policies select every pod of the Service, and none of them lets anybody in."""
+    """Explains a Service whose pods are all selected by NetworkPolicies that allow no ingress."""
     policies = yield from items(NETWORKPOLICIES, service["metadata"]["namespace"])
     incoming = [one for one in policies if "Ingress" in (one["spec"].get("policyTypes") or ())]
     applying = [one for one in incoming if any(_selects(one, pod) for pod in pods)]

@@ -15,7 +15,7 @@ from orchestrator.why.text import condition, labels, latest_event, listing, pair
 
 COMPARE = "Compare the pod's spec with the nodes: kubectl describe nodes"
 SYSTEM = "node.kubernetes.io/"
-"""The control plane taints nodes with such keys when they fail."""
+"""The key prefix of the taints that the control plane puts on failing nodes."""
 _VERB = re.compile(r"^node\(s\) (had |were |didn't have )?")
 _PART = re.compile(r"(\d+) (.+?)(?=, \d+ |$)")
 
@@ -103,7 +103,7 @@ def _unusable(pod: Object, claim: Object) -> Search[Reason | None]:
 
 def _refused(name: str, pod: Object, nodes: Sequence[Object], message: str, *, pinned: bool) -> Reason:
     reasons = message.partition("available: ")[2].partition(". preemption")[0]
-    if not nodes and reasons:  # the user may not list them
+    if not nodes and reasons:  # The user may lack the permission to list nodes.
         return Reason(f"{name} fits no node: {reasons}", "Change what it names, or ask an administrator for nodes.")
     if not nodes:
         return Reason(f"{name} has no node: the cluster has none", "Add a node.")

@@ -32,9 +32,9 @@ class Lacks(msgspec.Struct, frozen=True):
 
 
 class ReadPast(msgspec.Struct, frozen=True):
-    """The last versions of an object that may be deleted, the oldest first, as ``/podium/v1/history`` has them.
+    """A request for the last versions of an object, oldest first, from ``/podium/v1/history``.
 
-    The answer is an empty list where nothing is recorded.
+    The object need not exist any more. The answer is an empty list if nothing is recorded.
     """
 
     kind: Kind
@@ -81,7 +81,7 @@ Search = Generator[Wanted, Any, Result]
 
 
 class Reason(msgspec.Struct, frozen=True):
-    """``sentence`` names object, field and value. ``next`` says what to do; "" if nothing."""
+    """A diagnosis. ``sentence`` names the object, field and value at fault. ``next`` says what to do, or is ""."""
 
     sentence: str
     next: str = ""

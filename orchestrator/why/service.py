@@ -101,7 +101,7 @@ def _resting(name: str, selector: Object, namespace: str) -> Search[Reason | Non
 
 
 def _no_match(name: str, selector: Object, pods: Sequence[Object], elsewhere: Sequence[Object]) -> Reason:
-    """Names the pod that comes closest: mostly one label is misspelt."""
+    """Explains a selector that matches no pod. Names the closest pod, because usually one label is misspelt."""
 
     def shared(pod: Object) -> int:
         labels = pod["metadata"].get("labels") or {}

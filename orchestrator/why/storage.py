@@ -12,7 +12,7 @@ from orchestrator.why.text import latest_event, listing, sentence, title
 
 NO_PROVISIONER = "kubernetes.io/no-provisioner"
 SELECTED = "volume.kubernetes.io/selected-node"
-"""The scheduler sets it on a claim whose volume it wants for a node."""
+"""The annotation by which the scheduler asks for a claim's volume to be provisioned on a node."""
 DEFAULT = "storageclass.kubernetes.io/is-default-class"
 
 
@@ -31,7 +31,7 @@ def users_of(claim: Object) -> Search[list[Object]]:
 
 
 def why_claim(claim: Object, *, used: bool = False) -> Search[Reason | None]:
-    """None for a bound claim. ``used``: a pod waits for it."""
+    """Explains a claim that has no volume, or less storage than it requests. ``used`` is true if a pod waits for it."""
     status, spec = claim.get("status") or {}, claim["spec"]
     name = title(PERSISTENTVOLUMECLAIMS, claim)
     if status.get("phase") == "Bound":

@@ -60,7 +60,7 @@ def taint_text(taint: Object) -> str:
 
 
 def sentence(text: str) -> str:
-    """One line without a full stop at the end."""
+    """The text on one line, without a full stop at the end."""
     return " ".join(text.split()).rstrip(".")
 
 

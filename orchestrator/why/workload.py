@@ -37,7 +37,7 @@ EXAMINED_PODS = 20
 
 
 def why_workload(kind: Kind, obj: Object) -> Search[Reason | None]:
-    """Deployments, ReplicaSets, StatefulSets, DaemonSets and ReplicationControllers."""
+    """Explains a Deployment, ReplicaSet, StatefulSet, DaemonSet or ReplicationController."""
     spec, status, name = obj["spec"], obj.get("status") or {}, title(kind, obj)
     if kind == DAEMONSETS:
         wanted, ready = status.get("desiredNumberScheduled", 0), status.get("numberReady", 0)
@@ -89,7 +89,10 @@ def _awaited(kind: Kind, obj: Object, pods: Sequence[Object]) -> Search[Reason |
 
 
 def _outdated(kind: Kind, obj: Object, pods: Sequence[Object]) -> Search[Reason | None]:
-    """A StatefulSet that updates its pods in order does not replace one that is not ready, even to repair it."""
+    """Explains a StatefulSet whose ordered update is stuck on an outdated pod that is not ready.
+
+    The controller does not replace such a pod, even if the new template would repair it.
+    """
     if kind != STATEFULSETS or obj["spec"].get("podManagementPolicy") == "Parallel":
         return None
     current = (obj.get("status") or {}).get("updateRevision")
@@ -105,7 +108,7 @@ def _outdated(kind: Kind, obj: Object, pods: Sequence[Object]) -> Search[Reason 
 
 
 def _updated(kind: Kind, obj: Object) -> int:
-    """Pods of the current template."""
+    """The number of the workload's pods that have the current template."""
     status = obj.get("status") or {}
     if kind == DAEMONSETS:
         return int(status.get("updatedNumberScheduled", 0))
@@ -115,7 +118,7 @@ def _updated(kind: Kind, obj: Object) -> int:
 
 
 def _unfinished(kind: Kind, obj: Object, wanted: int, updated: int) -> Search[Reason | None]:
-    """Enough pods are ready, but not all of them run the current template, or not for long enough."""
+    """Explains an unfinished rollout: enough pods are ready, but some are outdated or not ready for long enough."""
     spec, status, name = obj["spec"], obj.get("status") or {}, title(kind, obj)
     strategy = spec.get("updateStrategy") or {}
     if updated < wanted and strategy.get("type") == "OnDelete":
@@ -186,7 +189,7 @@ def _pods(kind: Kind, obj: Object) -> Search[list[Object]]:
 
 
 def refusal(kind: Kind, obj: Object) -> Search[Reason | None]:
-    """The API server refuses new pods: a quota, pod security, a webhook, a missing ServiceAccount."""
+    """Explains why the API server refuses new pods: a quota, pod security, a webhook or a missing ServiceAccount."""
     failed = condition(obj, "ReplicaFailure")
     message = sentence(failed.get("message", "")) if failed is not None and failed["status"] == "True" else ""
     if not message and kind != DEPLOYMENTS:
@@ -235,7 +238,7 @@ def _no_node(name: str, obj: Object) -> Search[Reason | None]:
 
 
 def why_replicaset(obj: Object) -> Search[Reason | None]:
-    """An old ReplicaSet of a Deployment has no pods on purpose."""
+    """Explains a ReplicaSet. An old ReplicaSet of a Deployment has no pods on purpose."""
     owner = next((one for one in obj["metadata"].get("ownerReferences") or () if one.get("controller")), None)
     if not obj["spec"].get("replicas", 1) and owner is not None:
         return Reason(

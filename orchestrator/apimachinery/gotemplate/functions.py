@@ -35,7 +35,7 @@ def _number(value: Any) -> int:
 
 def _divided(divide: Callable[[int, int], int]) -> Callable[[Any, Any], int]:
     def divided(first: Any, second: Any) -> int:
-        """Go rounds towards zero."""
+        """Integer division that rounds towards zero, as in Go."""
         one, other = _number(first), _number(second)
         if not other:
             raise TemplateError("integer divide by zero")

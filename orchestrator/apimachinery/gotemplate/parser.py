@@ -1,4 +1,4 @@
-"""Makes a function of a template's text, by recursive descent."""
+"""Compiles a template's text to a Python function, by recursive descent."""
 
 from __future__ import annotations
 
@@ -143,7 +143,7 @@ class Parser:
     # Actions
 
     def condition(self, action: Action, keyword: str) -> Run:
-        """``if`` and ``with``, which sets the dot."""
+        """Parses an ``if`` or ``with`` block. ``with`` also sets the dot to the tested value."""
         variable = self.declared(action)
         value = self.rest(action)
         then, end = self.block(("else", "end"))
@@ -195,7 +195,7 @@ class Parser:
         return run
 
     def loop_variables(self, action: Action) -> list[str]:
-        """``$value :=`` or ``$key, $value :=``."""
+        """Parses the variables of a range: ``$value :=`` or ``$key, $value :=``."""
         names: list[str] = []
         begin = action.at
         while (found := action.peek()) is not None and found.kind == "variable":
@@ -233,7 +233,7 @@ class Parser:
         return _string(found.text)
 
     def declared(self, action: Action) -> Callable[[Value], Run] | None:
-        """``$name :=`` or ``$name =`` at the start of an action."""
+        """Parses ``$name :=`` or ``$name =`` at the start of an action."""
         first = action.peek()
         if first is None or first.kind != "variable":
             return None
@@ -249,7 +249,7 @@ class Parser:
     # Pipelines
 
     def rest(self, action: Action) -> Value:
-        """The pipeline to the end of the action."""
+        """Parses the pipeline up to the end of the action."""
         found = self.pipeline(action)
         if action.peek() is not None:
             raise TemplateError(f"unexpected {action.take().text!r} in {action}")
@@ -366,7 +366,8 @@ def _entry(of: Value, name: str) -> Value:
 
 
 def _first(arguments: list[Value], *, wanted: bool) -> Value:
-    """``or``: the first true argument; ``and``: the first false one; else the last."""
+    """Implements ``or`` (the first true argument) and ``and`` (the first false one). Both fall back to the last
+    argument."""
 
     def run(scope: Scope) -> Any:
         found = None

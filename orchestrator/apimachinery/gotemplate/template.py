@@ -9,7 +9,7 @@ from orchestrator.apimachinery.gotemplate.parser import Scope, parse
 
 
 class Template:
-    """``functions`` are added to those of Go and Sprig. Raises ``TemplateError``."""
+    """A parsed Go template. It can call ``functions`` besides those of Go and Sprig. Raises ``TemplateError``."""
 
     def __init__(self, text: str, functions: Functions) -> None:
         self._run = parse(text, {**BUILT_IN, **SPRIG, **functions})

@@ -24,7 +24,7 @@ TOKEN = re.compile(
 
 
 class Token(NamedTuple):
-    """``joined``: it follows the token before without a space, as the second field in ``.a.b`` does."""
+    """A token of an action. ``joined`` is true if no space precedes it, as for the second field in ``.a.b``."""
 
     kind: str
     text: str

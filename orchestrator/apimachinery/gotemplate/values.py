@@ -19,7 +19,7 @@ def truth(value: Any) -> bool:
 
 
 def text(value: Any) -> str:
-    """As ``fmt.Print`` writes it."""
+    """Formats a value as Go's ``fmt.Print`` does."""
     match value:
         case None:
             return NO_VALUE
@@ -115,5 +115,5 @@ def _verb(verb: str, value: Any, precision: str | None) -> str:
             case "f" | "e" | "g":
                 return format(float(value), f".{precision or 6}{verb}")
     except (TypeError, ValueError):
-        pass  # Go writes the mismatch into the text
+        pass  # Like Go, report a value of the wrong type in the output.
     return f"%!{verb}({_inner(value)})"

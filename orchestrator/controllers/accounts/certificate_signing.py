@@ -29,7 +29,8 @@ PENDING_SECONDS = 86400.0
 PERMISSION_SECONDS = 60.0
 """Interval between checks of a requestor's permission for automatic approval, which may be granted later."""
 APPROVED = (("nodeclient", "Auto approving kubelet client certificate after SubjectAccessReview."),)
-"""The subresources whose permission gets a request for any kubelet approved, each with the approval's message."""
+"""Pairs of a subresource and an approval message. A requestor with permission for the subresource gets a certificate
+request for any kubelet approved automatically."""
 SELF_APPROVED = (
     ("selfnodeclient", "Auto approving self kubelet client certificate after SubjectAccessReview."),
     *APPROVED,
@@ -76,7 +77,11 @@ def approval(message: str) -> Object:
 
 
 class CertificateSigning(Controller, kind=CERTIFICATESIGNINGREQUESTS):
-    """``sign`` None: the cluster has no authority. ``kubelet_of`` None: nothing is approved."""
+    """Approves, signs and deletes CertificateSigningRequests.
+
+    ``sign`` is None if the cluster has no certificate authority. If ``kubelet_of`` is None, no request is approved
+    automatically.
+    """
 
     def __init__(
         self, *args: Any, sign: Sign | None = None, kubelet_of: KubeletOf | None = None, **options: Any

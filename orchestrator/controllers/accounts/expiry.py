@@ -26,7 +26,7 @@ class Expiring(Controller):
         return [Watched(self.kind, own_keys)]
 
     def ends_at(self, obj: View) -> float | None:
-        """Unix seconds; None: never."""
+        """When to delete the object, in Unix seconds; None if it never expires."""
         raise NotImplementedError
 
     async def reconcile(self, key: str) -> Outcome:
@@ -42,7 +42,10 @@ class Expiring(Controller):
 
 
 class BootstrapTokens(Expiring, kind=SECRETS):
-    """Secrets of the type ``bootstrap.kubernetes.io/token``. The API server refuses an expired token by itself."""
+    """Deletes expired Secrets of the type ``bootstrap.kubernetes.io/token``.
+
+    The API server refuses an expired token even before it is deleted.
+    """
 
     def ends_at(self, obj: View) -> float | None:
         if obj.namespace != TOKEN_NAMESPACE or obj.rest.get("type") != TOKEN_TYPE:

@@ -35,7 +35,7 @@ class Remaining(msgspec.Struct, frozen=True):
     """What remains in a namespace."""
 
     resources: dict[str, int]
-    """Number of objects by the label of their kind."""
+    """The number of remaining objects of each kind, by ``Kind.label``."""
     finalizers: dict[str, int]
     failures: list[str]
 

@@ -90,7 +90,8 @@ class ResourceQuotas(Controller, kind=RESOURCEQUOTAS):
         return requeue_after(wait or RESYNC_SECONDS)
 
     async def _unsettled(self, key: str, revision: int) -> float:
-        """Seconds until the caches contain all that admission charged for up to ``revision``; 0 if they do."""
+        """Seconds until the caches contain every object that admission charged to the quota up to ``revision``; 0 if
+        they already do."""
         now = self.context.clock.monotonic()
         charged, due = self._charged.get(key, (0, 0.0))
         if charged != revision:

@@ -47,7 +47,7 @@ class RoleAggregation(Controller, kind=CLUSTERROLES):
         return [Watched(CLUSTERROLES, self._keys, {AGGREGATED: aggregates})]
 
     def _keys(self, old: View | None, new: View | None) -> Sequence[str]:
-        """All aggregated roles, because each of them may select the changed one."""
+        """The keys of all aggregated roles, because each of them may select the changed role."""
         if old is not None and new is not None and old.encoded.rest == new.encoded.rest and old.labels == new.labels:
             return ()
         return [view.key for view in self.cache(CLUSTERROLES).by_index(AGGREGATED, AGGREGATED)]

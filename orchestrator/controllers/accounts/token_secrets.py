@@ -27,7 +27,8 @@ BY_ACCOUNT = "tokens-of-account"
 LIFETIME_SECONDS = 2**32
 """The longest lifetime that a TokenRequest may ask for, 136 years."""
 NO_KEY = "ServiceUnavailable"
-"""The reason of the API server when it has no key to sign tokens with, as in an embedded cluster that is not served."""
+"""The ``reason`` in the API server's error when it has no key to sign tokens with, as in an embedded cluster that is
+not served."""
 
 
 def is_token(secret: View) -> bool:
@@ -51,7 +52,7 @@ def _base64(text: str) -> str:
 
 
 class TokenSecrets(Controller, kind=SECRETS):
-    """``certificate`` is that of the cluster's authority (PEM)."""
+    """Fills token Secrets. ``certificate`` is the cluster's CA certificate (PEM)."""
 
     def __init__(self, *args: Any, certificate: str = "", **options: Any) -> None:
         super().__init__(*args, **options)
@@ -96,7 +97,10 @@ class TokenSecrets(Controller, kind=SECRETS):
         return await self._write(key, patch(SECRETS, secret.name, secret.namespace, change, want=Want.REVISION))
 
     async def _account_uid(self, namespace: str, name: str) -> str | None:
-        """None: there is no such account. The cache may not have a new one yet, so the server is asked too."""
+        """The uid of the ServiceAccount; None if it does not exist.
+
+        A new account may not be cached yet, so a cache miss is checked with the API server.
+        """
         account = self.cache(SERVICEACCOUNTS).get(namespace, name)
         if account is not None:
             return account.uid

@@ -127,7 +127,7 @@ class ResourceClaims(Controller, kind=RESOURCECLAIMS):
             return None
         return None if found is None else View(found, Parts())
 
-    # the claims of a pod
+    # Creating and reserving the claims of a pod
 
     async def _provide(self, key: str, view: View) -> Outcome:
         held = {each["name"]: each.get("resourceClaimName") for each in view.status.get("resourceClaimStatuses") or ()}
@@ -160,7 +160,7 @@ class ResourceClaims(Controller, kind=RESOURCECLAIMS):
         return claim is not None and claim.owner is not None and claim.owner.uid == view.uid
 
     async def _generate(self, key: str, view: View, entry: str, template_name: str) -> str:
-        """The name of the claim, which an earlier attempt may have created."""
+        """Creates the pod's claim from a template, unless an earlier attempt did. Returns the claim's name."""
         for claim in self.cache(RESOURCECLAIMS).by_owner(view.uid):
             if claim.annotations.get(POD_CLAIM) == entry:
                 return claim.name
@@ -190,7 +190,7 @@ class ResourceClaims(Controller, kind=RESOURCECLAIMS):
                     return outcome
         return DONE
 
-    # the end of a claim
+    # Releasing claims that pods no longer use
 
     async def _release(self, key: str, claim: View) -> Outcome:
         consumers = claim.status.get("reservedFor") or []
@@ -209,7 +209,8 @@ class ResourceClaims(Controller, kind=RESOURCECLAIMS):
         return await self._send(key, RESOURCECLAIMS, delete(RESOURCECLAIMS, claim.name, claim.namespace, uid=claim.uid))
 
     async def _may_run(self, namespace: str, consumer: Object) -> bool:
-        """Consumers that are not pods are left to their own controllers."""
+        """Whether a consumer of a claim may still run. True for anything but a pod: its own controller releases the
+        claim."""
         if consumer.get("apiGroup") or consumer["resource"] != PODS.resource:
             return True
         view = self.cache(PODS).get(namespace, consumer["name"])
@@ -218,7 +219,8 @@ class ResourceClaims(Controller, kind=RESOURCECLAIMS):
         return view is not None and view.uid == consumer["uid"] and not is_done(view)
 
     async def _deallocate(self, key: str, claim: View) -> Outcome:
-        """The finalizer is removed only if the scheduler has not allocated the claim again in between."""
+        """Clears the claim's allocation, then removes its finalizer unless the scheduler has allocated it again
+        meanwhile."""
         revision = claim.revision
         if claim.status.get("allocation") is not None:
             answers = await self.write(key, RESOURCECLAIMS, [update_status(RESOURCECLAIMS, claim, {})])

@@ -115,7 +115,10 @@ class DeviceTaintEviction(Controller, kind=RESOURCECLAIMS):
         return [(each, self.cache(PODS).get(claim.namespace, each["name"])) for each in pods]
 
     def _evictions(self, claim: View) -> Iterator[tuple[float, str]]:
-        """When each taint evicts the pods of the claim, with the name of its rule; "" for a taint of a slice."""
+        """Yields the eviction time and the DeviceTaintRule's name for each taint that evicts the claim's pods.
+
+        The name is "" for a taint from a ResourceSlice.
+        """
         rules = self.cache(DEVICETAINTRULES).list()
         for result in results(claim.status.get("allocation")):
             device = device_id(result)

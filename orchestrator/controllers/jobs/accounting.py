@@ -36,11 +36,11 @@ class Tally(msgspec.Struct, frozen=True):
     release: list[View]
     """Ended pods whose finalizer may be removed once this status is written."""
     newly_ended: list[tuple[View, Verdict | None]]
-    """Pods that are counted for the first time; for a failed one with the verdict of the failure policy."""
+    """Pods that are counted for the first time. A failed pod is paired with the verdict of the pod failure policy."""
     fatal: str
     """Why the failure of a pod fails the Job; "" if none does."""
     waiting: bool
-    """Some ended pods exceed ``MAX_UNCOUNTED`` and are missing here."""
+    """True if this tally omits some ended pods, because the status holds at most ``MAX_UNCOUNTED`` uids."""
 
     @property
     def unfinished(self) -> bool:

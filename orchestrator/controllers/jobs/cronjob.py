@@ -26,7 +26,7 @@ from orchestrator.controllers.machinery.reconciler import revision_of
 
 NAMESPACE_TERMINATING = "being terminated"
 NEW_JOB = (False, True)
-"""``as_seen`` of a Job that this controller has just created."""
+"""What ``as_seen`` returns for a Job that this controller has just created."""
 
 
 class _Memory(msgspec.Struct):

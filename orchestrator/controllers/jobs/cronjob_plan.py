@@ -57,7 +57,8 @@ class Plan(msgspec.Struct):
     changes: list[Event] = []
     """Events about changes of the status, recorded after it is written."""
     states: list[Event] = []
-    """Events about a present state, recorded if the previous plan did not have them."""
+    """Events about a condition that can persist over several reconciles. Each is recorded only if the previous plan did
+    not contain it, so that it is not repeated."""
     again_seconds: float | None = None
 
 
@@ -68,14 +69,14 @@ def ended(job: View) -> str:
 
 
 def as_seen(job: View) -> tuple[object, ...]:
-    """What a plan reads of a Job and can change. The counts of its pods are not part of it."""
+    """The mutable fields of a Job that ``plan`` reads, for detecting changes. The Job's pod counts are not included."""
     marks = (job.deleting, SCHEDULED in job.annotations)
     how = ended(job)
     return (*marks, how, job.status.get("startTime"), job.status.get("completionTime")) if how else marks
 
 
 def plan(snapshot: Snapshot, schedule: Schedule | None) -> Plan:
-    """``schedule`` None: it is invalid, so no Job is started."""
+    """Decides the CronJob's next step. ``schedule`` is None if the schedule is invalid; then no Job is started."""
     cron = snapshot.cron
     made = Plan(None, None, [], [], [], cron.status.get("lastSuccessfulTime", ""), [], [])
     _update_active(cron, snapshot.jobs, made)
@@ -139,7 +140,7 @@ def _trim_history(cron: View, jobs: Sequence[View], made: Plan) -> None:
 
 
 def _since(snapshot: Snapshot) -> float:
-    """Scheduled times up to this one need no Job any more."""
+    """The time after which scheduled times still need a Job, in Unix seconds."""
     cron = snapshot.cron
     last = cron.status.get("lastScheduleTime") or cron.meta.creationTimestamp or rfc3339(snapshot.now)
     return max(parse_time(last), snapshot.changed)

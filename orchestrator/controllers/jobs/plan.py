@@ -158,7 +158,7 @@ def _releasable(snapshot: Snapshot, made: Plan) -> list[View]:
 
 
 def status_of(snapshot: Snapshot, made: Plan) -> Object:
-    """The status after the writes of ``made``."""
+    """The Job's status as it will be after the plan ``made`` is executed."""
     done, held = snapshot.done, snapshot.job.status
     going = {view.uid for view in (*made.delete, *made.discard)}
     staying = [view for view in snapshot.live if view.uid not in going]

@@ -55,7 +55,7 @@ def _exit_code(stated: Object, view: View) -> str:
 
 
 def success(rules: list[Object], done: Iterable[int]) -> str:
-    """The message about the first rule that the succeeded indexes fulfil; "" if none."""
+    """The message for the first success policy rule that the succeeded indexes satisfy; "" if they satisfy none."""
     held = set(done)
     for number, rule in enumerate(rules):
         stated = rule.get("succeededIndexes")

@@ -28,7 +28,8 @@ EVERY = "@every "
 MAX_COUNTED = 101
 """Missed times are counted up to this: more than 100 are worth a warning."""
 GAPS = 4
-"""Cached intervals between consecutive scheduled times: one since the last time, one until the next, and spares."""
+"""How many intervals between consecutive scheduled times a schedule caches. A reconcile needs the interval after the
+last run and the one before the next run; the rest are spare."""
 REMEMBERED = 1024
 """Maximum of cached schedules."""
 _UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
@@ -36,7 +37,7 @@ _DURATION = re.compile(r"(\d+\.?\d*|\.\d+)(h|ms|us|µs|ns|m|s)")
 _BOUNDS = ((0, 59), (0, 23), (1, 31), (1, 12), (0, 7))
 _WEEKDAY = 4
 _LAST_WEEKDAY = 6
-"""An open range of weekdays ends on Saturday: 7 is Sunday too, which is counted as 0."""
+"""An open-ended range of weekdays ends at 6, Saturday, because 7 is only another number for Sunday (0)."""
 _NAMES = {
     3: ("", "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"),
     _WEEKDAY: ("sun", "mon", "tue", "wed", "thu", "fri", "sat"),
@@ -131,7 +132,10 @@ def _period(text: str) -> float:
 
 
 def _expression(text: str) -> str:
-    """Six numeric fields, seconds first: with five, the library shifts times that daylight saving skips."""
+    """Converts a schedule to a cron expression of six numeric fields, seconds first.
+
+    With five fields, the cron library would shift the times that daylight saving skips.
+    """
     fields = DESCRIPTORS.get(text, text).split()
     if len(fields) != len(_BOUNDS):
         raise ScheduleError(f"expected exactly {len(_BOUNDS)} fields, found {len(fields)}: {text!r}")

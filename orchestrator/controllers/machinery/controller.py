@@ -19,7 +19,7 @@ from orchestrator.controllers.machinery.ownership import controller_reference
 from orchestrator.controllers.machinery.reconciler import Reconciler
 
 MIN_REQUEUE_SECONDS = 1.0
-"""``RequeueAt`` a moment that has passed requeues after this, so that a wrong plan does not loop without pause."""
+"""The delay for a ``RequeueAt`` whose time has already passed, so that a faulty plan does not cause a busy loop."""
 
 
 class Controller(Reconciler):

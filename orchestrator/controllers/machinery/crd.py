@@ -29,7 +29,7 @@ FIRST_SECONDS = 0.01
 AGAIN_SECONDS = 0.25
 """The maximum of that delay."""
 CONFORMANT = "KubernetesAPIApprovalPolicyConformant"
-"""The condition of definitions in the groups of Kubernetes' community."""
+"""The condition type that reports the API approval of a CRD in a group that the Kubernetes project reserves."""
 BY_GROUP = "group-of-definition"
 
 
@@ -117,7 +117,8 @@ class Definitions(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         return [Watched(CUSTOMRESOURCEDEFINITIONS, self._keys, {BY_GROUP: groups})]
 
     def _keys(self, old: View | None, new: View | None) -> Iterable[str]:
-        """The definition; when one is removed, all of its group, because some may wait for its names."""
+        """The key of the changed CRD. If it was removed, the keys of all CRDs in its group, which may wait for its
+        names."""
         if new is not None:
             return (new.key,)
         return [] if old is None else [view.key for view in self._siblings(old)]

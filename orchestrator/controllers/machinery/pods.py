@@ -15,7 +15,7 @@ PENDING, RUNNING, SUCCEEDED, FAILED, UNKNOWN = "Pending", "Running", "Succeeded"
 MAX_READ = 2048
 """Maximum of cached specs, and of cached statuses of pods that do not run yet: replicas share them."""
 ADDRESS = msgspec.msgpack.encode("podIP")
-"""Found in the encoded status of a pod that has an address: such a status is unique, so that caching it is useless."""
+"""The encoded field name ``podIP``. A status that contains it is unique to its pod, so it is not worth caching."""
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
 
 

@@ -68,7 +68,7 @@ class Reconciler(Actor):
         self._running = 0
         self._synced = False
         self._catching_up = False
-        """After a restart: the caches may lack writes of the previous instance."""
+        """True after a restart, while the caches may still lack writes of the previous instance."""
         self._reconciled = 0
         self._failed = 0
         self._crashed = 0

@@ -35,7 +35,7 @@ BY_RESOURCE = "migrated-resource"
 RUNNING_REASON = "MigrationRunning"
 TRANSIENT = "transient error: "
 RETRIED = frozenset((408, 429, 500, 503, 504))
-"""Responses after which the migration goes on later."""
+"""The HTTP status codes after which the migration is retried later."""
 
 
 def resources(migration: View) -> Iterable[str]:
@@ -141,7 +141,8 @@ class StorageMigrations(Controller, kind=STORAGEVERSIONMIGRATIONS):
             for response in await self.client.batch(writes) if writes else ():
                 if response.code in RETRIED:
                     raise Interrupted(str(status_of(response).get("message")))
-                if response.code >= 400 and response.code not in (404, 409):  # deleted, or written by somebody else
+                # 404 and 409 mean that another client deleted or rewrote the object.
+                if response.code >= 400 and response.code not in (404, 409):
                     raise MigrationFailed(f"migration encountered unhandled error: {status_of(response)['message']}")
             count += len(writes)
             token = listed.continue_token
@@ -169,7 +170,10 @@ class StorageMigrations(Controller, kind=STORAGEVERSIONMIGRATIONS):
         return await self._mark(definition, False, "MigrationSucceeded", text, stored)
 
     async def _interrupted(self, key: str, migration: View, why: str) -> Outcome:
-        """Show the first error only: each write of the status starts the migration again at once."""
+        """Retries the migration after a transient error.
+
+        The status reports only the first such error, because each status write restarts the migration at once.
+        """
         running = conditions.find(migration.status.get("conditions") or (), RUNNING) or {}
         if TRANSIENT not in running.get("message", ""):
             made = self._put(migration, RUNNING, True, RUNNING_REASON, f"The migration is running; {TRANSIENT}{why}")
@@ -196,7 +200,7 @@ class StorageMigrations(Controller, kind=STORAGEVERSIONMIGRATIONS):
         return retry(refused[0][2]) if refused and refused[0][1] != "NotFound" else DONE
 
     async def _mark(self, definition: View, status: bool, reason: str, text: str, more: Any) -> str:
-        """Set the condition of the definition. Returns why that was refused."""
+        """Sets the CRD's ``StorageMigrating`` condition. Returns an error message, or "" on success."""
         condition = conditions.make(MIGRATING, status, reason, text, self.now())
         condition["observedGeneration"] = definition.generation
         held = conditions.put(definition.status.get("conditions") or (), condition)

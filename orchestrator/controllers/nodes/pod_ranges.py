@@ -42,7 +42,7 @@ def free(used: Iterable[Network]) -> Network | None:
 
 
 def second_of(first: Network, pool: ipaddress.IPv6Network) -> ipaddress.IPv6Network:
-    """The IPv6 range that goes with a range of ``POD_POOL``."""
+    """The IPv6 /64 that has the same position in ``pool`` as the IPv4 range ``first`` has in ``POD_POOL``."""
     number = (int(first.network_address) - int(Network(POD_POOL).network_address)) >> (32 - POD_PREFIX)
     return ipaddress.IPv6Network((int(pool.network_address) + (number << 64), 64))
 

@@ -52,7 +52,7 @@ Ports = tuple[tuple[str, int, str, str], ...]
 class Plan(msgspec.Struct, frozen=True):
     create: list[Object]
     update: list[Object]
-    """Complete objects with their ``resourceVersion``."""
+    """The slices to update, as complete objects with their ``resourceVersion``."""
     delete: list[View]
 
 

@@ -141,7 +141,7 @@ def _port(port: Object) -> Object:
 
 
 class EndpointSliceMirror(Controller, kind=ENDPOINTS):
-    """The key of a Service is also that of its Endpoints."""
+    """Mirrors Endpoints into EndpointSlices. A Service and its Endpoints have the same queue key."""
 
     def watches(self) -> list[Watched]:
         return [
@@ -151,7 +151,7 @@ class EndpointSliceMirror(Controller, kind=ENDPOINTS):
         ]
 
     def _own_endpoints(self, old: View | None, new: View | None) -> Iterable[str]:
-        """Endpoints of Services with a selector are not copied, so that their changes cost nothing."""
+        """The key of the changed Endpoints; no key if their Service has a selector, because these are not mirrored."""
         view = new or old
         service = self.cache(SERVICES).get_key(view.key) if view is not None else None
         return () if view is None or (service is not None and service.spec.get("selector")) else (view.key,)

@@ -37,8 +37,10 @@ class LoadBalancers(Controller, kind=SERVICES):
         first_port: Callable[[], int] = lambda: 0,
         **options: Any,
     ) -> None:
-        """``on_loopback``: this machine does not reach cluster addresses, so 127 replaces their first number.
-        ``first_port`` returns the lowest port that the proxy may take at loopback addresses."""
+        """Set ``on_loopback`` if this machine cannot reach cluster IPs: 127 then replaces their first octet.
+
+        ``first_port`` returns the lowest port that the proxy may bind on loopback addresses.
+        """
         super().__init__(*args, **options)
         self._on_loopback = on_loopback
         self._first_port = first_port

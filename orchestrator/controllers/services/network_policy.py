@@ -19,7 +19,7 @@ TEXT = "the policy is stored, but this cluster's network does not enforce it: al
 
 class NetworkPolicies(Controller, kind=NETWORKPOLICIES):
     def __init__(self, *args: Any, enforced: Callable[[], bool] = lambda: False, **options: Any) -> None:
-        """``enforced``: whether the cluster has a component that enforces policies, and reports where that fails."""
+        """``enforced`` returns whether some component enforces policies. That component reports its own failures."""
         super().__init__(*args, **options)
         self._enforced = enforced
 

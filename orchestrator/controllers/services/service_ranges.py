@@ -73,7 +73,7 @@ def is_allocated(address: View) -> bool:
 
 
 def needed(own: Iterable[Network], others: Iterable[Network], addresses: Iterable[str]) -> bool:
-    """Whether one of the addresses is only in ``own``. Pure."""
+    """Whether some address lies in a network of ``own`` and in no network of ``others``. Pure."""
     mine, rest = list(own), list(others)
     parsed = map(ipaddress.ip_address, addresses)
     return any(any(one in net for net in mine) and not any(one in net for net in rest) for one in parsed)

@@ -40,7 +40,7 @@ def functions(
         return [one["address"] for one in listed if one.get("type") == "InternalIP"] or [LOOPBACK]
 
     def pod_addresses(node: str, host: bool, uid: str, name: str, namespace: str) -> list[str]:
-        """A pod keeps the address that it has."""
+        """The pod's IP addresses: the node's if ``host`` is set, else its current address or a new one."""
         if host:
             return node_addresses(node)
         pod = pods.get_key(f"{namespace}/{name}")

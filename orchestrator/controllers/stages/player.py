@@ -28,7 +28,7 @@ from orchestrator.controllers.stages.stage import Emit, Stage, read
 
 STAGES = Kind("kwok.x-k8s.io", "v1alpha1", "stages", "Stage", namespaced=False)
 ALL = "*"
-"""The key of all Stages together."""
+"""The queue key that stands for a change of any Stage."""
 GONE = ("NotFound", "Conflict")
 """Error reasons that are not retried: the next change of the object triggers a new choice of Stage."""
 
@@ -42,7 +42,7 @@ class Due(NamedTuple):
 
 
 class Player(Controller):
-    """``address`` returns a free address for a pod."""
+    """The base of the controllers that apply Stages. ``address`` returns a free IP address for a pod."""
 
     def __init__(self, *args: Any, claims: Claims, address: Callable[[], str], **options: Any) -> None:
         super().__init__(*args, **options)
@@ -84,14 +84,14 @@ class Player(Controller):
         return True
 
     def claim(self, view: View) -> None:
-        """A Stage has selected the object."""
+        """Called when a Stage has selected the object."""
 
     async def unmatched(self, key: str, view: View) -> Outcome:
-        """No Stage selects the object."""
+        """Called when no Stage selects the object."""
         return DONE
 
     def learned(self, lifecycle: Lifecycle | None) -> None:
-        """The Stages have changed."""
+        """Called when the Stages have changed."""
 
     def _learn(self) -> None:
         known = functions(self.now, self.cache(NODES), self.cache(PODS), self._address, self._node)
@@ -162,7 +162,7 @@ class PodStages(Player, kind=PODS):
         self._claims.uids &= {view.uid for view in self.cache(PODS).list()}
 
     async def unmatched(self, key: str, view: View) -> Outcome:
-        """Complete the deletion of a pod that its kubelet has let go."""
+        """Completes the deletion of a pod that follows Stages, because its kubelet no longer manages it."""
         if view.deleting and view.uid in self._claims.uids:
             await self.write(key, PODS, [delete(PODS, view.name, view.namespace, uid=view.uid, grace_seconds=0)])
         return DONE

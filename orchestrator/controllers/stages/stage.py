@@ -25,7 +25,10 @@ class Expression(msgspec.Struct, frozen=True):
 
 
 class Requirement(msgspec.Struct, frozen=True):
-    """``operator`` compares what the expression finds with ``values``; "" for CEL, whose result is true or false."""
+    """An entry of a Stage's ``matchExpressions``: ``operator`` compares the expression's results with ``values``.
+
+    ``operator`` is "" for a CEL expression, whose result is already true or false.
+    """
 
     expression: Expression
     operator: str = ""
@@ -80,7 +83,7 @@ class Stage(msgspec.Struct, frozen=True):
 
 
 def read(document: Object, functions: Functions) -> Stage | None:
-    """None if it selects nothing. Raises ``StageError``."""
+    """Parses a Stage; returns None if it has no selector. Raises ``StageError``."""
     spec = _map(document, "spec")
     selector = spec.get("selector")
     if selector is None:

@@ -20,7 +20,7 @@ PATCH_TYPES = {"json": PatchType.JSON, "merge": PatchType.MERGE, "strategic": Pa
 
 
 class _Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
-    """Times stay text, as in JSON."""
+    """A YAML loader that leaves timestamps as strings, as they are in JSON."""
 
 
 _Loader.yaml_implicit_resolvers = {
@@ -30,7 +30,10 @@ _Loader.yaml_implicit_resolvers = {
 
 
 def request(kind: Kind, view: View, obj: Object, step: Finalizers | Change | Remove) -> Request | None:
-    """None if there is nothing to change. ``obj`` is the object of ``view``. Raises ``StageError``."""
+    """The API request for one step; None if there is nothing to change.
+
+    ``obj`` is the decoded object of ``view``. Raises ``StageError``.
+    """
     match step:
         case Remove():
             return requests.delete(kind, view.name, view.namespace, uid=view.uid, grace_seconds=0)

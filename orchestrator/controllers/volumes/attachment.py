@@ -46,14 +46,15 @@ ATTACHED = "persistentVolumeName"
 
 
 class Use(msgspec.Struct, frozen=True):
-    """Where a volume is used. ``held``: nodes that still have it mounted."""
+    """The nodes that need a volume (``wanted``), and those that may still have it mounted (``held``)."""
 
     wanted: Collection[str]
     held: Collection[str]
 
 
 class Plan(msgspec.Struct, frozen=True):
-    """``waiting`` are nodes whose pods must wait until the volume is detached from another one."""
+    """The next changes for one volume. ``waiting`` lists the nodes whose pods must wait until the volume is detached
+    from another node."""
 
     attach: tuple[str, ...] = ()
     detach: tuple[View, ...] = ()

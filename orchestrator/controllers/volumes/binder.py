@@ -115,9 +115,11 @@ def _check_bound(claim: View, volume: View | None) -> Step:
 
 
 def _bound_status(claim: View, volume: View) -> Object:
-    """The size and class of a bound claim change only when it is bound, or by the resizer of its driver.
+    """The status of a bound claim.
 
-    Directories have neither a resizer nor a file system to enlarge, so their claims follow the volume.
+    The capacity and the VolumeAttributesClass are copied from the volume only at binding; later the driver's resizer
+    updates them. Volumes of the built-in provisioner have no resizer and no file system to enlarge, so their capacity
+    is always copied.
     """
     status: Object = {"phase": "Bound", "accessModes": volume.spec.get("accessModes")}
     binds = claim.status.get("phase") != "Bound"
@@ -136,7 +138,7 @@ def _mark_lost(claim: View, message: str) -> Step:
 
 
 def _prebound(claim: View, volume: View | None) -> Step:
-    """The user chose the volume by name."""
+    """The next step for a claim in which the user has named the volume."""
     if volume is None:
         return Step(event=Event("FailedBinding", f'volume "{claim.spec["volumeName"]}" not found', warning=True))
     if volume.spec.get("claimRef") and not is_for(volume, claim):
@@ -209,7 +211,10 @@ def plan_volume(volume: View, claim: View | None) -> Step:
 
 
 def _released(volume: View) -> Step:
-    """The claim is gone: provisioned volumes are removed by their provisioner, others by the administrator."""
+    """The next step for a volume whose claim is gone.
+
+    A provisioned volume is removed by its provisioner, any other by the administrator.
+    """
     policy = volume.spec.get("persistentVolumeReclaimPolicy", "Retain")
     if volume.status.get("phase") == "Failed":
         return NOTHING
@@ -240,7 +245,7 @@ def _phase(kind: Kind, view: View, status: Object) -> Step:
 
 
 class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
-    """A key with a slash is a claim's, one without is a volume's."""
+    """Binds claims to volumes. A queue key with a slash names a claim, and one without names a volume."""
 
     workers: ClassVar[int] = 4
 

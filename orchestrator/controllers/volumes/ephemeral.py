@@ -58,7 +58,7 @@ class EphemeralVolumes(Controller, kind=PODS):
         return DONE
 
     async def _provide(self, key: str, pod: View, volume: Object) -> str:
-        """Why the pod does not have the claim; "" if it does."""
+        """Creates the claim of an ephemeral volume if it is missing. Returns an error message, or "" on success."""
         wanted = claim_for(pod, volume)
         name = wanted["metadata"]["name"]
         held = self.cache(PERSISTENTVOLUMECLAIMS).get(pod.namespace, name)
@@ -71,6 +71,6 @@ class EphemeralVolumes(Controller, kind=PODS):
 
 
 def _pod_keys(old: View | None, new: View | None) -> Iterable[str]:
-    """The volumes of a pod never change, so only new pods count."""
+    """The key of a new pod that uses claims. Updates are ignored, because the volumes of a pod never change."""
     is_new = new is not None and (old is None or old.uid != new.uid)
     return (new.key,) if new is not None and is_new and consumed(new) else ()

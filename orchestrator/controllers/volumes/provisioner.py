@@ -56,7 +56,10 @@ def wants_volume(claim: View) -> bool:
 
 
 def wants_growth(claim: View) -> bool:
-    """Whether a bound claim asks for more than its volume has. Admission lets it only where the class allows this."""
+    """Whether a bound claim requests more storage than it has.
+
+    Admission accepts such a request only if the StorageClass allows expansion.
+    """
     if (
         claim.deleting
         or claim.status.get("phase") != "Bound"
@@ -101,7 +104,10 @@ def to_remove(volume: View) -> bool:
 
 
 class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
-    """A key with a slash is a claim's, one without is a volume's. ``remove_directory`` None: directories are kept."""
+    """Provisions directory volumes. A queue key with a slash names a claim, and one without names a volume.
+
+    If ``remove_directory`` is None, directories are never removed.
+    """
 
     def __init__(
         self, *args: Any, base_path: str, remove_directory: RemoveDirectory | None = None, **options: Any

@@ -197,7 +197,11 @@ class Steady(msgspec.Struct, frozen=True, eq=False):
 
 
 class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
-    """``measure`` returns the resource usage of all pods. ``read_metrics`` None: there are no other metrics."""
+    """The controller of HorizontalPodAutoscalers.
+
+    ``measure`` returns the resource usage of all pods. ``read_metrics`` reads custom and external metrics; it is None
+    if there are none.
+    """
 
     def __init__(self, *args: Any, measure: Measure, read_metrics: ReadMetrics | None = None, **options: Any) -> None:
         super().__init__(*args, **options)
@@ -214,7 +218,8 @@ class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
         self._compared: list[tuple[int, int]] = []
         """Revision and size of each cache when the steady autoscalers were last compared with them."""
         self._histories: dict[str, History] = {}
-        """By uid. After a restart the current scale takes the place of earlier recommendations."""
+        """The history of each autoscaler, by uid. After a restart the current scale replaces the lost
+        recommendations."""
 
     def watches(self) -> list[Watched]:
         return [Watched(self.kind, _changed)]
@@ -333,7 +338,8 @@ class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
         return self._status(view, target, replicas, said, planned.metrics, now, changed)
 
     async def _target(self, kind: Kind, name: str, namespace: str) -> Target:
-        """The cached scale, or else the server's; if the target does not exist, its error is the one to report."""
+        """The target's scale, from the cache or else from the API server, whose error is reported for a missing
+        target."""
         held = self.cache(kind).get(namespace, name) if kind in FOLLOWED else None
         if held is not None:
             return held.facts(target_of_view)
@@ -389,7 +395,8 @@ class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
             held = conditions.put(held, conditions.make(type, value, reason, message, now))
         status: Object = {"observedGeneration": view.generation, "conditions": list(held)}
         if running := target.running if target is not None else before.get("currentReplicas"):
-            status["currentReplicas"] = running  # the server drops a zero, and the status would differ again
+            # Omit a zero: the server drops it, so the stored status would always differ.
+            status["currentReplicas"] = running
         status["desiredReplicas"] = before.get("desiredReplicas", 0) if replicas is None else replicas
         if metrics:
             status["currentMetrics"] = list(metrics)
@@ -411,14 +418,17 @@ def _amounts(pods: Sequence[View], measured: Mapping[str, Measured]) -> list[Map
 
 
 def _zero(replicas: int) -> tuple[str, bool, str, str]:
-    """The condition that tells a target that is idle from one that a user has scaled to zero."""
+    """The ScaledToZero condition, which shows whether the autoscaler, and not a user, scaled the target to zero."""
     if replicas:
         return (SCALED_TO_ZERO, False, "NotScaledToZero", "the HPA controller did not scale the workload to zero")
     return (SCALED_TO_ZERO, True, "ScaledToZero", "the HPA controller scaled the workload to zero")
 
 
 def until_next_period(now: float) -> float:
-    """Seconds. A boundary less than 1 s away belongs to the present run, whose timer was early."""
+    """Seconds until the next multiple of ``PERIOD_SECONDS``.
+
+    A multiple less than 1 s away is skipped: it belongs to the current run, whose timer fired early.
+    """
     wait = PERIOD_SECONDS - now % PERIOD_SECONDS
     return wait if wait >= 1.0 else wait + PERIOD_SECONDS
 

@@ -170,7 +170,7 @@ class _Readiness(msgspec.Struct, frozen=True):
 
 
 def _readiness(view: View) -> _Readiness | None:
-    """None if the pod has not reported its readiness yet."""
+    """The pod's Ready condition and start time; None if the pod has not reported them yet."""
     held, started = condition(view, "Ready"), view.status.get("startTime")
     if held is None or not started:
         return None

@@ -43,7 +43,10 @@ class History(msgspec.Struct):
     changes: list[Moment] = []
 
     def record(self, now: float, replicas: int) -> None:
-        """Add a recommendation. It replaces an equal previous one: any window that has the older has the newer too."""
+        """Add a recommendation.
+
+        If it equals the previous one, it replaces that one: every window with the older also contains the newer.
+        """
         if self.recommendations and self.recommendations[-1].replicas == replicas:
             self.recommendations.pop()
         self.recommendations.append(Moment(now, replicas))

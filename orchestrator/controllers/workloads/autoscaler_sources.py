@@ -32,7 +32,7 @@ CUSTOM, EXTERNAL = "custom.metrics.k8s.io", "external.metrics.k8s.io"
 CUSTOM_VERSIONS = ("v1beta2", "v1beta1")
 """The versions of ``custom.metrics.k8s.io``, in order of preference."""
 SOURCES = {"Pods": "pods", "Object": "object", "External": "external"}
-"""The field of each metric type."""
+"""For each metric type, the field of the metric's spec that describes its source."""
 MAX_REPLICAS = 2**31 - 1
 
 ReadMetrics = Callable[[Place, Mapping[str, str]], Awaitable[Object]]
@@ -156,7 +156,8 @@ def _by_pods(
     tolerances: Tolerances,
     now: float,
 ) -> Proposal:
-    """Computed as for an average amount of a resource, but young pods count too."""
+    """The proposal of a Pods metric. It is computed like a resource's average value, but pods that have just started
+    count too."""
     wanted = _milli(source["target"]["averageValue"])
     usage = {view.key: values[view.key] for view in pods if view.key in values}
     groups = group(pods, usage, {}, "", now)

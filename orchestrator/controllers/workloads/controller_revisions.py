@@ -112,7 +112,7 @@ def is_ours(existing: Object, made: Object) -> bool:
 
 
 def surplus(held: Sequence[View], living: Iterable[str], limit: int) -> list[Request]:
-    """Deletes of the oldest unused revisions beyond ``limit``; ``living`` are the names or hashes in use."""
+    """Requests that delete the oldest unused revisions beyond ``limit``. ``living`` has the names or hashes in use."""
     used = set(living)
     spare = [view for view in held if view.name not in used and hash_of(view) not in used and not view.deleting]
     excess = len(spare) - max(0, limit)

@@ -1,7 +1,7 @@
 """PodDisruptionBudget: computes how many of the selected pods may be evicted now.
 
-The API server records each evicted pod in ``disruptedPods``. It does not count as healthy until it is deleted, or for
-two minutes.
+The API server records each evicted pod in ``disruptedPods``. Such a pod counts as unhealthy until it is deleted, but
+for at most two minutes.
 """
 
 from __future__ import annotations

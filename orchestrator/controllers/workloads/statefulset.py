@@ -90,7 +90,7 @@ class StatefulSets(Controller, kind=STATEFULSETS):
         return await self._write_status(key, owner, planned, failure, snapshot, synced.collisions)
 
     def _claimed(self, owner: View) -> Claim:
-        """Only orphans whose names belong to the StatefulSet are adopted."""
+        """The pods that the set owns, adopts and releases. It adopts only orphans named ``<name>-<ordinal>``."""
         pods = self.cache(PODS)
         orphaned = [
             view for view in pods.by_index(ORPHANS, owner.namespace) if ordinal(owner.name, view.name) is not None

@@ -83,7 +83,7 @@ def _ordered(snapshot: Snapshot) -> Plan | None:
 
 
 def _first_unhealthy(snapshot: Snapshot) -> View | None:
-    """The lowest unhealthy pod. It may be deleted by a scale-down, for which other pods have to be available."""
+    """The unhealthy pod with the lowest ordinal. A scale-down may delete it without waiting until it is available."""
     ordered = [snapshot.pods[number] for number in sorted(snapshot.pods)]
     return next((view for view in ordered if not healthy(view)), None)
 

@@ -10,7 +10,7 @@ from orchestrator.controllers.workloads.statefulset_plan import Plan, Snapshot
 
 
 def status_of(owner: View, snapshot: Snapshot, done: Plan, collisions: int) -> Object:
-    """The status after the writes of ``done``."""
+    """The StatefulSet's status as it will be after the plan ``done`` is executed."""
     wanted, counts = snapshot.wanted, _counts(snapshot)
     created = [snapshot.revision_for(number) for number in done.create]
     deleted = [view.labels.get(HASH_LABEL, "") for view in done.delete]

@@ -46,7 +46,8 @@ def _order(view: View, ranks: Mapping[str, int], age: Callable[[float], int]) ->
 
 
 def _name(view: View) -> str:
-    """The tie-breaker. kube-controller-manager uses the uid; the name is as random, and survives a cluster's fork."""
+    """The tie-breaker. kube-controller-manager uses the uid; the name is equally random, and stays the same in a forked
+    cluster."""
     return view.meta.name
 
 

@@ -26,7 +26,7 @@ class AllocationError(Exception):
 
 
 class TooLong(Exception):
-    """The search has used up its steps."""
+    """The search has reached its limit of attempts to take a device."""
 
 
 class Pick(NamedTuple):
@@ -54,7 +54,7 @@ class Search:
         self._by_device: dict[Device, list[Pick]] = {}
         self._by_claim: list[list[Pick]] = [[] for _ in claims]
         self._counters: dict[PoolId, Counter[tuple[str, str]]] = {}
-        """What is left of the counters of a pool, computed when first needed."""
+        """The remaining amounts of each pool's shared counters, computed when first needed."""
         self._steps = 0
 
     def run(self, steps: int) -> list[Pick] | None:
@@ -86,7 +86,7 @@ class Search:
         return least
 
     def _candidates(self, index: int, option: Option) -> list[Pick]:
-        """For ``All`` the devices that match, taken or not; else only the free ones."""
+        """The devices that match an option. Allocated devices are included only in the allocation mode ``All``."""
         every = option.count is None
         for pool in self._offer.pools.values() if every else ():
             if not (pool.complete and pool.valid):
@@ -210,7 +210,7 @@ class Search:
         )
 
     def _draws_counters(self, device: Device) -> bool:
-        """A device consumes its counters once, however many claims have it."""
+        """Whether taking the device consumes shared counters. Only the first claim that uses a device consumes them."""
         return bool(device.counters) and not self._by_device.get(device) and not self._usage.in_use(device.id)
 
     def _counters_left(self, device: Device) -> Counter[tuple[str, str]]:

@@ -29,7 +29,7 @@ class _Binding:
 
 
 class ClaimBindings:
-    """Bounded by the number of assumed pods."""
+    """Tracks the pods that have a node and wait for their ResourceClaims, with at most one entry per assumed pod."""
 
     def __init__(self, snapshot: Snapshot, ids: Random) -> None:
         self._snapshot = snapshot
@@ -61,7 +61,7 @@ class ClaimBindings:
         return bool(stale) or (not pod.attempts and self.devices.refusal(pod.shape).endswith(NOT_CREATED))
 
     def error(self, diagnosis: Diagnosis) -> str:
-        """The error that the filter met on a node that had passed the others; "" if none."""
+        """The error of a device search on a node that had passed all other filters; "" if there was none."""
         return next((reason for reason in diagnosis.reasons if reason.startswith(FAILED)), "")
 
     def make_room(self, pod: Waiting, diagnosis: Diagnosis, outcome: Outcome) -> str:
@@ -118,7 +118,10 @@ class ClaimBindings:
         return min((binding.deadline for binding in waiting), default=None)
 
     def follow(self, outcome: Outcome, now: float, held: Callable[[str], bool]) -> list[Assignment]:
-        """Binds the pods whose claims are ready, unless their uid is ``held``. Returns those whose claims failed."""
+        """Adds the pods whose claims are ready to ``outcome`` for binding, except those for whose uid ``held`` is true.
+
+        Returns the pods whose claims failed.
+        """
         outcome.releases += self._releases
         self._releases = []
         lost: list[Assignment] = []

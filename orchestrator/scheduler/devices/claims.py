@@ -21,7 +21,7 @@ class Option:
     spec: Object
     device_class: str
     count: int | None
-    """None: all devices that match."""
+    """The number of requested devices; None requests all devices that match."""
     admin: bool
 
     def named_in(self, names: Sequence[str] | None) -> bool:
@@ -36,14 +36,14 @@ class Claim:
     devices: Object
     """``spec.devices``"""
     demand: str
-    """Equal for claims with equal specs."""
+    """A cache key for what the claim requests: claims with equal specs have the same key."""
     requests: tuple[tuple[Option, ...], ...]
     status: Object
     owner: str = ""
     """The uid of its controller."""
     deleting: bool = False
     extended: bool = False
-    """The scheduler made it for the extended resources of its owner."""
+    """True if the scheduler created this claim for the extended resources of the pod that owns it."""
 
     @property
     def allocation(self) -> Object | None:
@@ -54,7 +54,8 @@ class Claim:
         return {each["uid"] for each in self.status.get("reservedFor") or ()}
 
     def binding(self) -> bool | str:
-        """Whether the binding conditions of all its devices hold, or why they never will."""
+        """True if the binding conditions of all allocated devices hold, False if not yet, or a message if one has
+        failed."""
         reported = {device_id(each): each.get("conditions") or () for each in self.status.get("devices") or ()}
         ready = True
         for result in results(self.allocation):

@@ -10,7 +10,10 @@ from orchestrator.scheduler.requests import amounts
 
 
 class Served(NamedTuple):
-    """A request of the claim serves a resource of a container. Init containers are counted first."""
+    """Maps an extended resource of a container to a request of the claim.
+
+    ``container`` is an index into the init containers followed by the regular containers.
+    """
 
     container: int
     resource: str
@@ -18,7 +21,10 @@ class Served(NamedTuple):
 
 
 def extended_requests(spec: Object, classes: Mapping[str, str]) -> tuple[list[Object], list[Served]]:
-    """The requests of the claim and whom they serve. ``classes``: the DeviceClass of each resource to claim."""
+    """The claim's device requests, and their mapping to containers.
+
+    ``classes`` has the DeviceClass of each extended resource to claim.
+    """
     first = spec.get("initContainers") or ()
     containers = [*first, *(spec.get("containers") or ())]
     asked = [amounts((each.get("resources") or {}).get("requests")) for each in containers]

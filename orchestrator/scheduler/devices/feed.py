@@ -49,7 +49,8 @@ class DeviceFeed:
         for kind in KINDS:
             self._caches[kind] = await self._informers.subscribe(kind, self._context.ref, _own_keys)
         self._context.task(self._take_over(), "take over claims")
-        # Writes of claims may fail until some pod runs, such as a webhook's, so other pods wait only for a moment.
+        # The takeover writes claims, which may fail until some pod runs, such as a webhook's. So scheduling waits for
+        # the takeover only briefly.
         patience = self._context.clock.monotonic() + TAKE_OVER_SECONDS
         await self._until(lambda: self._took_over or self._context.clock.monotonic() > patience)
         await self._until(lambda: all(cache.synced for cache in self._caches.values()))
@@ -76,7 +77,11 @@ class DeviceFeed:
         self._wake()
 
     def apply(self, engine: Engine, now: float) -> None:
-        """An assumed allocation is given up only after the engine has the claim as it was written."""
+        """Passes changed objects and finished writes to the engine.
+
+        A write is reported only once the cache shows it, so that the engine has the stored allocation before it drops
+        the assumed one.
+        """
         revision = self._caches[RESOURCECLAIMS].revision
         shown = [each for each in self._written if each[0] <= revision]
         self._written = [each for each in self._written if each[0] > revision]

@@ -94,7 +94,7 @@ class Pool:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Offer:
-    """What one node can reach, in the order in which it is tried. Replaced when the inventory changes."""
+    """The devices that one node can reach, in the order in which they are tried. Rebuilt when the inventory changes."""
 
     labels: Labels
     pools: dict[PoolId, Pool]
@@ -179,7 +179,7 @@ def _put(holder: dict[str, Object], name: str, value: Object | None) -> None:
 
 
 def _order(pool: Pool) -> tuple[bool, PoolId]:
-    """Pools whose devices are ready at once come first."""
+    """The sort key of a pool: pools without binding conditions come first, since their devices are ready at once."""
     return any(device.spec.get("bindingConditions") for device in pool.devices), pool.id
 
 

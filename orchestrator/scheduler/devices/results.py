@@ -64,7 +64,8 @@ def _node_selector(picks: Sequence[Pick], node: str) -> Object | None:
         return {"nodeSelectorTerms": [{"matchFields": [{"key": NAME_FIELD, "operator": "In", "values": [node]}]}]}
     united: dict[str, list[Object]] = {}
     for pick in picks:
-        for term in (pick.device.reach.selector or {}).get("nodeSelectorTerms") or ():  # validation allows only one
+        # Validation allows only one term.
+        for term in (pick.device.reach.selector or {}).get("nodeSelectorTerms") or ():
             for field, requirements in term.items():
                 held = united.setdefault(field, [])
                 held += [each for each in requirements or () if each not in held]

@@ -28,13 +28,15 @@ NO_DEVICES = "cannot allocate all claims"
 INVALID_POOLS = "invalid resource pools were encountered"
 TIMED_OUT = "timed out trying to allocate devices"
 FAILED = 'running "DynamicResources" filter plugin: '
-"""Begins the reason for a node where the search met an error. Such a pod is not placed on the other nodes either."""
+"""The prefix of a node's rejection reason if the device search failed with an error. The pod is then not placed on any
+other node either."""
 EXTENDED_NAME = "<extended-resources>"
 
 MAX_STEPS = 50_000
-"""Attempts to take a device on one node, about 0.2 s. Steps and not time, so that a run can be repeated."""
+"""The maximum number of attempts to take a device on one node, about 0.2 s. The limit counts steps instead of time, so
+that scheduling is reproducible."""
 FEW_STEPS = 1_000
-"""The limit for the other nodes after one has timed out."""
+"""The step limit for the remaining nodes after the search on one node has reached ``MAX_STEPS``."""
 MAX_DEMANDS = 32
 """Distinct sets of claim specs whose verdicts are kept, for every node."""
 
@@ -78,7 +80,7 @@ class ClaimPlan:
 
 
 _Verdicts = dict[str, tuple[Offer, list[int], Verdict]]
-"""By node: the offer and the versions of its pools for which the verdict holds."""
+"""Cached search results by node name, each with the node's devices and the pool versions for which it is valid."""
 
 
 @dataclass(slots=True)
@@ -88,14 +90,14 @@ class Devices:
     extended_of: dict[str, set[str]] = field(default_factory=dict)
     """The keys of the claims for extended resources, by the uid of their pod."""
     paused: bool = False
-    """Nothing may be allocated, because an earlier scheduler's allocations may still be on their way."""
+    """True while nothing may be allocated, because an earlier scheduler's allocations may still be in flight."""
     _usage: Usage = field(default_factory=Usage)
     _writing: dict[str, dict[ClaimPlan, Use]] = field(default_factory=dict)
     """The plans that are being written, by the uid of each of their claims."""
     _verdicts: OrderedDict[tuple[str, ...], _Verdicts] = field(default_factory=OrderedDict)
 
     def set_claim(self, key: str, obj: Object | None) -> bool:
-        """Returns whether devices were freed."""
+        """Records a changed claim, or a deleted one (None). Returns whether devices were freed."""
         old, new = self.claims.pop(key, None), None if obj is None else claim_of(key, obj)
         if old is not None and old.extended:
             self.extended_of[old.owner].discard(key)
@@ -207,7 +209,10 @@ class Devices:
         return claim_of(f"{shape.namespace}/{EXTENDED_NAME}", obj), served
 
     def _kept(self, claims: Sequence[Claim]) -> _Verdicts:
-        """Claims from one template share their verdicts, so a search is repeated only on nodes that have changed."""
+        """The cached search results for claims with these specs.
+
+        Claims from one template share them, so a search is repeated only on nodes that have changed.
+        """
         demand = tuple(claim.demand for claim in claims)
         kept = self._verdicts.setdefault(demand, {})
         self._verdicts.move_to_end(demand)

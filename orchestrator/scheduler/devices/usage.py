@@ -11,7 +11,10 @@ from orchestrator.scheduler.devices.inventory import PoolId
 
 
 class Usage:
-    """An allocation may be added twice, as assumed and as stored. It counts once, until both are removed."""
+    """Tracks the allocated devices.
+
+    An allocation may be added twice, as assumed and as stored. It counts once, until both are removed.
+    """
 
     def __init__(self) -> None:
         self.exclusive: Counter[DeviceId] = Counter()

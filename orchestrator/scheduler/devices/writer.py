@@ -59,7 +59,7 @@ class ClaimWriter:
         return ""
 
     async def release(self, release: Release) -> str:
-        """Returns why that failed; "" if it did not."""
+        """Withdraws a pod from a claim. Returns the error message, or "" on success."""
         try:
             await self._in_turn(release.key, partial(self._release, release))
         except StatusError as error:

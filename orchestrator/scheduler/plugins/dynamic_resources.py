@@ -18,7 +18,10 @@ NAME = "DynamicResources"
 
 
 class DynamicResources(Filter):
-    """Has no session, so a run places one pod at a time: the next pod must see which devices this one took."""
+    """Accepts the nodes on which the pod's ResourceClaims can get devices.
+
+    It has no ``FilterSession``, so pods are placed one at a time: each must see the devices that the last one took.
+    """
 
     name = NAME
 

@@ -17,7 +17,7 @@ from orchestrator.scheduler.snapshot import Ints, Mask
 
 
 class HardGroups:
-    """``members``: the nodes of each group, without those that other filters reject."""
+    """Tracks which groups are feasible. ``members`` has each group's nodes, without those that other filters reject."""
 
     def __init__(self, constraints: Sequence[HardConstraint], members: dict[Key, Ints]) -> None:
         self.members = members
@@ -65,7 +65,11 @@ class HardGroups:
 
 
 def hard_groups(constraints: Sequence[HardConstraint], candidates: Mask) -> HardGroups | None:
-    """None if there are too many groups, or if one placed pod could change only some nodes of a group."""
+    """Groups the candidate nodes that the constraints treat alike.
+
+    Returns None if there would be more than ``MAX_GROUPS`` groups, or if placing one pod could affect only some nodes
+    of a group.
+    """
     labelled = candidates.copy()
     for constraint in constraints:
         labelled &= constraint.domains > 0

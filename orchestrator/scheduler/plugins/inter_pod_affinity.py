@@ -111,7 +111,8 @@ class FilterSession:
                 there.add(existing.counts[: self._size].astype(np.int64))
 
     def blocks(self) -> Sequence[Block]:
-        """Blocks each node for the first of the three reasons that applies."""
+        """Rejects each node for the first reason that applies: the pod's affinity, its anti-affinity, or the
+        anti-affinity of placed pods."""
         open_ = np.ones(self._size, np.bool_)
         blocks: list[Block] = []
         for found, reason, resolvable in (

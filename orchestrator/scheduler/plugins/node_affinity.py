@@ -18,7 +18,10 @@ REASON_CONFLICT = "pod affinity terms conflict"
 
 
 class NodeAffinity(Filter):
-    """``added``: terms that the profile requires of the nodes for all its pods (``addedAffinity``)."""
+    """Filters by ``nodeSelector`` and required node affinity.
+
+    ``added`` has the terms that the profile requires for all its pods (``addedAffinity``).
+    """
 
     name = "NodeAffinity"
     scope = Scope.STATIC

@@ -79,7 +79,7 @@ class SpreadGroups:
 
 
 def spread_groups(constraints: Sequence[SoftConstraint], taking_part: Mask, feasible: Mask) -> SpreadGroups | None:
-    """None if there are too many groups."""
+    """Groups the feasible nodes that have equal spreading scores; None if there are too many groups to be efficient."""
     columns = np.flatnonzero(feasible)
     values = [taking_part[columns].astype(np.int64)]
     for constraint in constraints:

@@ -76,9 +76,10 @@ class HardSession:
             constraint.placed(column)
 
     def groups(self, candidates: Mask) -> HardGroups | None:
-        """This filter, evaluated per group of nodes instead of per node. None if there are too many groups.
+        """Groups the candidate nodes that this filter treats alike, so that a run checks each group once.
 
-        Used only when no other plugin depends on the pods of other nodes.
+        Returns None if grouping is impossible or gives more than ``MAX_GROUPS`` groups. Used only when no other plugin
+        depends on the pods of other nodes.
         """
         return hard_groups(self._constraints, candidates)
 
@@ -100,7 +101,10 @@ class SoftSession:
         self._scored: Mask = present
 
     def groups(self, feasible: Mask) -> SpreadGroups | None:
-        """The same scores for groups of nodes, for a run without other cluster-wide plugins. None: too many groups."""
+        """Groups the feasible nodes that have equal scores, for a run without other cluster-wide plugins.
+
+        Returns None if there are too many groups to be efficient.
+        """
         return spread_groups(self._constraints, self._taking_part, feasible)
 
     def scores(self, feasible: Mask) -> Ints:

@@ -20,7 +20,10 @@ REASON_LOST = "node(s) unavailable due to one or more pvc(s) bound to non-existe
 
 
 class VolumeBinding(Filter):
-    """Has no session, so a run places one pod at a time: the next pod must see which volumes this one took."""
+    """Accepts the nodes on which all of the pod's claims have or can get a usable volume.
+
+    It has no ``FilterSession``, so pods are placed one at a time: each must see the volumes that the last one took.
+    """
 
     name = "VolumeBinding"
 
@@ -59,13 +62,15 @@ def plan_volumes(shape: Shape, snapshot: Snapshot, column: int) -> VolumePlan:
 
 
 def _by_decision(claims: Sequence[ClaimFacts]) -> tuple[list[ClaimFacts], list[ClaimFacts]]:
-    """(claims without a selected node, claims whose provisioner was asked for a volume on a node)"""
+    """Splits the claims into those without a selected node and those with one."""
     return [c for c in claims if not c.selected_node], [c for c in claims if c.selected_node]
 
 
 def _bound(claims: Sequence[ClaimFacts], nodes: Nodes) -> tuple[Mask, Mask]:
-    """(nodes where a volume cannot be used, all nodes if a volume no longer exists). Stops at the first missing
-    volume."""
+    """Checks bound claims, up to the first whose volume no longer exists.
+
+    Returns two masks: the nodes that cannot use some volume, and the nodes that are rejected for a missing volume.
+    """
     elsewhere = nodes.none()
     for claim in claims:
         volume = nodes.snapshot.volumes.volumes.get(claim.volume)
@@ -85,7 +90,10 @@ def _usable(claims: Sequence[ClaimFacts], nodes: Nodes) -> dict[str, Mask]:
 
 
 def _bindable(claims: Sequence[ClaimFacts], nodes: Nodes, provisionable: Callable[[ClaimFacts, Nodes], Mask]) -> Mask:
-    """``provisionable`` says for which nodes a volume can be made for a claim."""
+    """The nodes on which every claim can get a free or a new volume.
+
+    ``provisionable`` returns the nodes for which a claim's volume can be provisioned.
+    """
     fresh, decided = _by_decision(claims)
     allowed = nodes.every()
     for claim in decided:
