@@ -100,7 +100,8 @@ class Language:
         """The program of each compiled expression, or its error message."""
 
     def declare(self, name: str, text: str) -> None:
-        """Add a variable. If its expression does not compile, those that use it fail when they are evaluated."""
+        """Add a variable. If its expression does not compile, the expressions that use the variable fail when they are
+        evaluated."""
         try:
             program = self.compile(text, ())
         except CelError as error:
@@ -166,7 +167,7 @@ class Activation:
         self._values.activation, self._values.decide = self, decide
 
     def evaluate(self, text: str, returns: Returns) -> tuple[Any, str]:
-        """The value, or what went wrong. Raises OutOfBudget."""
+        """Returns the expression's value and an error message ("" on success). Raises OutOfBudget."""
         try:
             program = self._language.compile(text, returns)
         except CelError as error:

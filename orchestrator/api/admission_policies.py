@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 SPEC = Path("spec")
 MAX_ANNOTATIONS = 20
 MAX_ANNOTATION_BYTES = 5 * 1024
-"""Length of the expression of an audit annotation."""
+"""The maximum length of an audit annotation's expression."""
 FAILURE_POLICIES = ("Fail", "Ignore")
 MATCH_POLICIES = ("Equivalent", "Exact")
 REASONS = ("Forbidden", "Invalid", "RequestEntityTooLarge", "Unauthorized")
@@ -71,7 +71,7 @@ def _expression_errors(
 
 
 def _policy_errors(spec: Object) -> Iterator[FieldError]:
-    """What both kinds of policies have in common."""
+    """Validates the fields that validating and mutating policies share."""
     if spec.get("failurePolicy") not in FAILURE_POLICIES:
         yield not_supported(SPEC.child("failurePolicy"), spec.get("failurePolicy"), FAILURE_POLICIES)
     if spec.get("paramKind") is not None:

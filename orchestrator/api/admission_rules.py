@@ -14,7 +14,7 @@ from orchestrator.apimachinery.names import label_key
 
 GROUP = "admissionregistration.k8s.io"
 MAX_CONDITIONS = 64
-"""Match conditions of one webhook or policy, as in Kubernetes."""
+"""The maximum number of match conditions of one webhook or policy, as in Kubernetes."""
 _OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
 _SCOPES = ("*", "Cluster", "Namespaced")
 _RULE_LISTS = {"operations": "operations", "apiGroups": "API groups", "apiVersions": "API versions"}
@@ -70,7 +70,7 @@ def _resource_errors(resources: list[str], path: Path) -> Iterator[FieldError]:
 
 
 def condition_errors(conditions: list[Object], path: Path, scope: Scope | None = None) -> Iterator[FieldError]:
-    """``scope`` None: the conditions belong to a webhook."""
+    """Validates match conditions. ``scope`` is None if they belong to a webhook."""
     if len(conditions) > MAX_CONDITIONS:
         yield too_many(path, len(conditions), MAX_CONDITIONS)
         return

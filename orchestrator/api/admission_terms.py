@@ -15,7 +15,7 @@ Decide = Callable[[Object], str | None]
 BUDGET = 10_000_000
 """What all expressions of a policy may cost for one request."""
 MATCH_BUDGET = 2_500_000
-"""The same for match conditions."""
+"""The total CEL cost that match conditions may have for one request."""
 
 
 class Scope(msgspec.Struct, frozen=True):
@@ -23,7 +23,7 @@ class Scope(msgspec.Struct, frozen=True):
 
     params: bool = False
     variables: tuple[tuple[str, str], ...] = ()
-    """Names and expressions. Each may use the ones before it."""
+    """The name and the expression of each variable. An expression may use the variables before it."""
 
 
 Returns = tuple[str, ...]

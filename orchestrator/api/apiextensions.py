@@ -154,7 +154,7 @@ def _version_names(obj: Object) -> set[str | None]:
 
 
 def _check_stored(obj: Object) -> Iterator[FieldError]:
-    """Versions in which objects may be stored have to stay."""
+    """Validates that every version in ``status.storedVersions`` is still in ``spec.versions``."""
     path, names = Path("status").child("storedVersions"), _version_names(obj)
     for position, version in enumerate((obj.get("status") or {}).get("storedVersions") or ()):
         if version not in names:

@@ -48,7 +48,7 @@ def name_and_age(obj: Object, now: float) -> list[Any]:
 
 
 def name_and_created(obj: Object, now: float) -> list[Any]:
-    """The row of a kind without columns of its own."""
+    """The table row for a kind that defines no columns: name and creation time."""
     return [name_of(obj), obj["metadata"].get("creationTimestamp")]
 
 

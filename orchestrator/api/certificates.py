@@ -27,10 +27,10 @@ MIN_SECONDS = 600
 MIN_POD_SECONDS, MAX_POD_SECONDS = 3600, 91 * 86400
 """The lifetime that a PodCertificateRequest may ask for."""
 MAX_KUBERNETES_SECONDS = 86400
-"""The same for the signers of Kubernetes itself; also the default."""
+"""The maximum lifetime for Kubernetes' own signers, which is also the default lifetime."""
 MAX_DOMAIN = 253
 MAX_SIGNER = MAX_DOMAIN + 1 + 63 + 1 + 253
-"""A signer may be named ``<domain>/<namespace>.<name>``."""
+"""The maximum length of a signer's name, which may have the form ``<domain>/<namespace>.<name>``."""
 MAX_UID = 128
 USAGES = (
     "any",
@@ -111,7 +111,7 @@ def _check_request(obj: Object) -> list[FieldError]:
 
 
 def _check_decision(new: Object, old: Object) -> list[FieldError]:
-    """A decision is final."""
+    """Validates that an Approved, Denied or Failed condition stays, and that Approved and Denied are not both set."""
     path = Path("status", "conditions")
     kinds, before = (
         [one.get("type") for one in (each.get("status") or {}).get("conditions") or ()] for each in (new, old)

@@ -103,7 +103,7 @@ def _is_plain(each: Field) -> bool:
 
 
 def _field_test(each: Field) -> Test:
-    """Called with the first value of a field, not earlier, because types can contain themselves."""
+    """Compiles the test of a field. This happens at the field's first value, because types can be recursive."""
     if not drops_empty(each):
         return compiled(each.type)
     match each.type.kind:

@@ -17,10 +17,11 @@ from orchestrator.apimachinery.quantity import Quantity, QuantityError, canonica
 from orchestrator.apimachinery.quoting import quote
 
 UNKNOWN_LIMIT: Final = 100
-"""Strict errors reported at most, as by Kubernetes' decoder, so that a hostile body cannot cause a huge answer."""
+"""The maximum number of strict decoding errors, as in Kubernetes, so that a hostile body cannot cause a huge answer."""
 
 DEPTH_LIMIT: Final = 100
-"""Nested objects. Only schemas can nest without limit, and Python's stack cannot hold every depth."""
+"""The maximum nesting depth of objects. Only schemas can nest without limit, and Python's stack cannot hold every
+depth."""
 
 EMPTIES: Final = frozenset({"string", "boolean", "int32", "int64", "number", "bytes", "list", "map"})
 """Kinds whose empty value Go's ``omitempty`` leaves out."""
@@ -204,7 +205,7 @@ class Walk:
         return self._mismatch(value, type)
 
     def _quantity(self, value: Any) -> Any:
-        """Types with a decoder of their own do not know their field, so these errors do not name it."""
+        """Decodes a quantity. Its errors name no field, because Go's custom decoders do not know their field."""
         try:
             if value.__class__ in (int, float):
                 return str(Quantity.parse(value))

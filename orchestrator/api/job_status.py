@@ -53,7 +53,7 @@ def _uncounted_errors(pods: Object) -> Iterator[FieldError]:
 
 
 def _ending_errors(status: Object, spec: Object, holds: set[str], held: set[str]) -> Iterator[FieldError]:
-    """What has to be true of a job that ends, checked when its conditions or times change."""
+    """Validates the status of a job that is ending. It runs when the conditions or times change."""
     started, ended = status.get("startTime"), status.get("completionTime")
     for one, other in (("Complete", "Failed"), ("Complete", "FailureTarget")):
         if {one, other} <= holds:

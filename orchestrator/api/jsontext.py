@@ -10,7 +10,7 @@ import orjson
 from orchestrator.apimachinery.quoting import quote
 
 DUPLICATE_LIMIT: Final = 100
-"""Strict errors reported at most, as by Kubernetes' decoder."""
+"""The maximum number of strict decoding errors that are reported, as in Kubernetes' decoder."""
 
 
 class TextError(ValueError):
@@ -49,7 +49,7 @@ def _keeps_every_field(value: Any, body: bytes | str) -> bool:
     inside strings occur in both, so the value has fewer colons if a duplicate field was dropped.
     """
     text = body.encode() if isinstance(body, str) else body
-    if b"\\u003a" in text or b"\\u003A" in text:  # an escaped colon would make up for a lost one
+    if b"\\u003a" in text or b"\\u003A" in text:  # an escaped colon could hide a dropped field
         return False
     try:
         return orjson.dumps(value).count(b":") == text.count(b":")

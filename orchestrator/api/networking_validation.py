@@ -40,7 +40,7 @@ _BAD_AT_END = ("/..", "/.")
 _NOT_AN_ADDRESS = "must be a DNS name, not an IP address"
 _CLASS_ANNOTATION = "kubernetes.io/ingress.class"
 MAX_CONTROLLER = 250
-"""Bytes in the name of an IngressClass's controller."""
+"""The maximum length in bytes of an IngressClass's controller name."""
 _HTTP_PATH = r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+"
 
 
@@ -64,7 +64,7 @@ def check_ingress(obj: Object) -> list[FieldError]:
 
 
 def check_new_ingress(obj: Object) -> list[FieldError]:
-    """The old annotation may differ from the class only in Ingresses that exist already."""
+    """Validates that a new Ingress's legacy class annotation equals ``ingressClassName`` if both are set."""
     annotation = (obj["metadata"].get("annotations") or {}).get(_CLASS_ANNOTATION)
     name = (obj.get("spec") or {}).get("ingressClassName")
     if None in (annotation, name) or annotation == name:
@@ -291,7 +291,7 @@ def check_address_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def address_name(name: str) -> list[str]:
-    """The name of an IPAddress is the address."""
+    """Validates that the name of an IPAddress is an IP address in canonical form."""
     return [error.detail for error in address_errors(Path("name"), name, canonical=True)]
 
 

@@ -54,7 +54,7 @@ EMBEDDED_META: Final[Mapping[str, Object]] = {
         ),
     },
 }
-"""The same for a resource inside of another."""
+"""The ``TYPE_META`` fields as they are described for an embedded resource."""
 
 _PREFIXES: Final[Mapping[Dialect, str]] = {2: "#/definitions/", 3: "#/components/schemas/"}
 _SCALARS: Final[Mapping[str, Object]] = {
@@ -148,8 +148,11 @@ def _object_meta(dialect: Dialect) -> Object:
 
 
 def _custom(given: Object | None, dialect: Dialect) -> Object:
-    """Without a schema, or with unknown fields in version 2, only ``object`` is published: kubectl would reject other
-    fields."""
+    """The published schema of a custom kind.
+
+    It is a bare ``object`` if the kind has no schema, or preserves unknown fields and the document is OpenAPI 2:
+    otherwise kubectl would reject undeclared fields.
+    """
     if given is None or (dialect == 2 and given.get(_PRESERVE)):
         return {"type": "object"}
     made = _second(given) if dialect == 2 else dict(given)

@@ -34,7 +34,7 @@ def _whole(made: Type) -> Type:
 
 
 def _type(given: Object, *, kept: bool = False) -> Type:
-    """``kept``: the enclosing list preserves the unknown fields of its elements."""
+    """Converts a schema to a type. ``kept``: the enclosing list preserves the unknown fields of its elements."""
     made = Type(_kind(given))
     made.structural = True
     made.nullable = bool(given.get("nullable"))
@@ -73,7 +73,7 @@ def _kind(given: Object) -> Kind:
 
 
 def _field(name: str, given: Object, owner: Type) -> Field:
-    """The field is marked as a pointer, because empty values in custom resources are kept."""
+    """Builds a field. It is marked as a pointer, because empty values in custom resources are kept."""
     flags = POINTER | (REQUIRED if name in owner.required else 0)
     return Field(name, flags=flags, markers={"default": given.get("default")}, type=_type(given))
 

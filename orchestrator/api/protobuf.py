@@ -24,7 +24,7 @@ MAGIC: Final = b"k8s\x00"
 """The first bytes of every body."""
 
 DEPTH_LIMIT: Final = 100
-"""Nested messages. Only schemas and embedded objects can nest without limit."""
+"""The maximum nesting depth of messages. Only schemas and embedded objects can nest without limit."""
 
 VARINT, FIXED64, BYTES, START_GROUP, END_GROUP, FIXED32 = range(6)
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
@@ -41,7 +41,7 @@ class ProtobufError(ValueError):
 
 
 class _Entry:
-    """How to read the field with one number."""
+    """Describes how to decode one field of a message: its JSON name, wire type and reader."""
 
     __slots__ = ("convert", "drops", "name", "place", "read", "wire", "zero")
 
@@ -269,7 +269,7 @@ def _pair_reader(type: Type) -> Read:
 
 
 def _choice(message: Object) -> Any:
-    """A JSON schema or one of its short forms."""
+    """Converts a union message to the alternative that is set: a JSON schema, a list or a boolean."""
     for name in ("jSONSchemas", "property", "schema"):
         if message.get(name) is not None:
             return message[name]
@@ -311,7 +311,7 @@ def _quantity(data: bytes, start: int, end: int, depth: int) -> str:
 
 
 def _time(data: bytes, start: int, end: int, depth: int) -> str | None:
-    """An empty message means that no time is set."""
+    """Reads a timestamp as RFC 3339 text; None for an empty message, which means that no time is set."""
     if start == end:
         return None
     moment = EPOCH + timedelta(seconds=_message(data, start, end, _TIME_PLAN, depth).get("seconds", 0))
@@ -334,7 +334,7 @@ def _int_or_string(data: bytes, start: int, end: int, depth: int) -> int | str:
 
 
 def _raw(data: bytes, start: int, end: int, depth: int) -> Any:
-    """JSON or a nested envelope; None if the message is empty."""
+    """Reads an embedded object that is encoded as JSON or as a protobuf envelope; None if the message is empty."""
     found = _message(data, start, end, _RAW_PLAN, depth).get("raw")
     if found is None:
         return None

@@ -184,7 +184,7 @@ class Field:
 
     @property
     def pointer(self) -> bool:
-        """Zero values are kept: ``replicas: 0`` differs from a missing ``replicas``."""
+        """Whether zero values are kept: ``replicas: 0`` differs from a missing ``replicas``."""
         return bool(self.flags & POINTER)
 
     @property

@@ -93,16 +93,16 @@ class Rules:
     check: Callable[[Object], list[FieldError]] = no_errors
     """Validates an object of the kind, except its metadata."""
     check_new: Callable[[Object], list[FieldError]] = no_errors
-    """Validates what only new objects have to meet."""
+    """Validates the rules that apply only when an object is created."""
     check_update: Callable[[Object, Object], list[FieldError]] = no_update_errors
     """Validates that an update changes no immutable field."""
     change_first: bool = False
     """The errors of ``check_update`` come before those of ``check``."""
     check_status: Callable[[Object, Object], list[FieldError]] = no_update_errors
     warn: Callable[[Object], list[str]] | None = None
-    """What to tell the author of a valid object, when it is new or its generation changes."""
+    """Returns the warnings for a valid object. It is called when the object is new or its generation changes."""
     complete: Callable[[Object], None] | None = None
-    """Adds to a status from a client what Go would write; None: the zero values of its type."""
+    """Adds to a client's status the fields that Go would write. If None, the zero values of the type are added."""
     own_address: Callable[[bytes], str] | None = None
     """Reads the IP address from an encoded status ("" if none). Status writes that differ only in this address share
     their results, so set it only if the status rules read nothing but statuses and metadata, and no address."""
@@ -129,7 +129,7 @@ class Rules:
         return bool(new["metadata"].get("generation") != old["metadata"].get("generation"))
 
     def warnings(self, new: Object, old: Object | None) -> list[str]:
-        """What to tell the author of a valid object."""
+        """The warnings for the author of a valid object."""
         return self.warn(new) if self.warn is not None and self.is_news(new, old) else []
 
     def prepare_create(self, obj: Object) -> None:

@@ -29,7 +29,7 @@ from orchestrator.api.schema import Type as Declared
 from orchestrator.apimachinery.encoded import Object
 
 MAX_TYPES = 10
-"""Types that one policy is checked against, as in Kubernetes."""
+"""The maximum number of types that one policy is checked against, as in Kubernetes."""
 SCALARS = {
     "string": STRING,
     "quantity": STRING,

@@ -19,7 +19,8 @@ from orchestrator.api.jsontext import Parsed, TextError
 from orchestrator.apimachinery.quoting import quote
 
 DEPTH_LIMIT: Final = 200
-"""Nested collections. Manifests never come close to this, and Python's stack must not overflow."""
+"""The maximum nesting depth of collections. Manifests never come close to this, and Python's stack must not
+overflow."""
 
 ALIAS_LIMIT: Final = 100_000
 """Values that aliases may repeat in one document. Without a limit, a few lines can expand to billions of values."""

@@ -31,7 +31,7 @@ _BORDERS = (type, ModuleType, CodeType, BuiltinFunctionType, System, Ref, Cell, 
 """The search stops at objects of these types: all actors share them, or they belong to another actor."""
 
 FIRST = ("Store", "ApiServer", "Informer")
-"""Objects that several actors reach are counted for these first."""
+"""The actor classes to which an object is attributed first if several actors reach it."""
 
 Held = dict[str, tuple[int, int]]
 """Bytes and number of objects for each class of actor."""

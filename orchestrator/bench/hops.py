@@ -17,7 +17,7 @@ from typing import Any
 SAMPLE_SECONDS = 0.001
 """CPU time between two samples. The kernel rounds it up to its own tick."""
 MAX_FRAMES = 60
-"""Frames recorded of one stack, starting with the innermost."""
+"""The maximum number of frames recorded for one stack, starting with the innermost."""
 
 HOPS: tuple[tuple[str, str], ...] = (
     ("orchestrator/bench/", "measuring client"),

@@ -37,7 +37,7 @@ from orchestrator.memory.policy import DEDICATED
 from orchestrator.store.protocol import Range, StatusReply, StoreStatus
 
 MAX_LINE_BYTES = 64 << 20
-"""The longest line that the client's process writes: the figures of one phase with its curve."""
+"""The maximum length of a line from the client's process: one phase's figures, with its Ready pods over time."""
 PODS_PREFIX = "core/pods/"
 
 
@@ -199,7 +199,7 @@ def _memory(cluster: Cluster) -> Object:
 
 
 SHOWN_BYTES = 64 << 10
-"""Actors that hold less are not listed."""
+"""Actors that hold fewer bytes than this are not listed."""
 
 
 async def _fail(cluster: Cluster, cell: Cell) -> list[str]:

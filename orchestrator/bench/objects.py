@@ -22,7 +22,7 @@ def pod_spec() -> Object:
 
 
 def deployment(name: str, replicas: int, *, impatient: bool = False) -> Object:
-    """With ``impatient`` the pods leave a lost node after ``LOST_SECONDS``."""
+    """The manifest of a Deployment. With ``impatient`` its pods are evicted from a lost node after ``LOST_SECONDS``."""
     spec = pod_spec()
     if impatient:
         spec["tolerations"] = [

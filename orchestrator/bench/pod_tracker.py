@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 MAX_FAULTS = 100
-"""Violations described in words; further ones are only counted."""
+"""The maximum number of violations that get a message; further ones are only counted."""
 
 
 class _Condition(msgspec.Struct):

@@ -16,13 +16,13 @@ from orchestrator.client.kinds import DEPLOYMENTS, ENDPOINTSLICES, NODES, PODS, 
 from orchestrator.client.protocol import PatchType, Request, Verb
 
 MAX_POSTS = 32
-"""Requests that the client has in flight at the same time."""
+"""The maximum number of requests that the client has in flight."""
 ALIVE_SECONDS = 5.0
 """How long a pod of the churn scenario exists after it is Ready."""
 IDLE_SECONDS = 30.0
 """How long an idle cluster is measured: each node sends three heartbeats."""
 POLL_SECONDS = 0.25
-"""Between two checks of the endpoints of thousands of Services."""
+"""The interval between two checks of the endpoints of thousands of Services."""
 
 
 async def rounds(session: Session) -> None:

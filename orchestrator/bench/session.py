@@ -21,11 +21,11 @@ from orchestrator.client.protocol import Options, PatchType, Request, Verb
 from orchestrator.client.requests import list_, watch
 
 TICK_SECONDS = 0.005
-"""Between two checks of what the watcher has seen."""
+"""The interval between two checks of what the watcher has seen."""
 PROBE_SECONDS = 0.05
-"""Between two requests of the probe, which measures the API's latency by verb."""
+"""The interval between two requests of the probe, which measures the API's latency by verb."""
 SAMPLE_SECONDS = 0.1
-"""Between two points of the curve of Ready pods."""
+"""The interval between two samples of the number of Ready pods."""
 STUCK_SECONDS = 300.0
 """A phase fails when nothing has changed for this long."""
 PAGE = 500

@@ -132,7 +132,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def moved(held: Membership, urls: Sequence[str], data_dir: Path) -> Membership:
-    """The membership with ``urls`` as its servers. Raises ``JoinError`` if it had none of them before."""
+    """The membership with ``urls`` as its servers. Raises ``JoinError`` if none of ``urls`` was its server before."""
     from orchestrator.joining.errors import JoinError
 
     if not {held.url, *held.others}.intersection(urls):

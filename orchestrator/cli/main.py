@@ -86,7 +86,7 @@ def _flush() -> None:
 
 
 def _path_error() -> type[ValueError]:
-    """An invalid JSONPath template. Its module costs every command 5 ms, so it is imported after an error."""
+    """The exception class for invalid JSONPath templates. Importing it costs 5 ms, so that waits for an error."""
     from orchestrator.apimachinery.jsonpath import PathError
 
     return PathError

@@ -22,7 +22,7 @@ from orchestrator.daemon.ports import free_ports
 FOUNDERS = "members.json"
 JOIN = "join.json"
 MAX_MEMBERS = 7
-"""More voters make every write slower; seven survive the loss of three."""
+"""The maximum number of members. More voters make every write slower; seven survive the loss of three."""
 
 
 def directories(data_dir: Path) -> list[Path]:

@@ -65,7 +65,7 @@ def components(status: Object) -> Iterator[str]:
 
 
 def unready_nodes(nodes: Sequence[Object], width: int) -> Iterator[str]:
-    """Why the first nodes are not ready, on as many lines as that takes."""
+    """Yields why each of the first ``SHOWN_UNREADY`` unready nodes is not ready, wrapped to ``width``."""
     indent = " " * (NAME_WIDTH + 3)
     for one in nodes[:SHOWN_UNREADY]:
         text = f"{one['name']}: {one['message']}"

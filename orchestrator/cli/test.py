@@ -47,7 +47,8 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError("podium test: expected a command, as in: podium test -- go test ./...", code=2)
     if not 0 <= options.nodes <= MAX_NODES:
         raise CommandError(f"podium test: expected 0 to {MAX_NODES} nodes, found {options.nodes}", code=2)
-    for number in FORWARDED:  # until the command runs: end without leaving the directory behind
+    # Until the command runs, a signal exits through Python, so that the temporary directory is removed.
+    for number in FORWARDED:
         signal.signal(number, lambda received, frame: sys.exit(128 + received))
     with tempfile.TemporaryDirectory(prefix="podium-test-") as name:
         code = _run(Path(name), options)
@@ -113,7 +114,8 @@ def surroundings(kubeconfig: Path, assets: Mapping[str, str], given: Mapping[str
 
 def _started(words: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:
     early: list[int] = []
-    for number in FORWARDED:  # the command may already run before its process is known here
+    # Save the signals that arrive before ``Popen`` returns: the command may already be running.
+    for number in FORWARDED:
         signal.signal(number, lambda received, frame: early.append(received))
     try:
         command = subprocess.Popen(words, env=environment)

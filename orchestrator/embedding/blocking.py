@@ -93,7 +93,7 @@ class BlockingCluster:
 
     def fork(self, at: int = 0, *, serve: bool = False) -> BlockingCluster:
         """A copy in a thread of its own: ``with cluster.fork() as copy``."""
-        source: Any = self.cluster  # a ``Cluster``, which imports this module
+        source: Any = self.cluster  # This is a ``Cluster``; importing that class here would be circular.
         return BlockingCluster(self.call(source.copier(at, serve=serve)))
 
     def changes(self, within: float = 600.0) -> builtins.list[str]:

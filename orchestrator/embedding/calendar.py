@@ -11,7 +11,7 @@ class Calendar:
     """Within this context the whole process sees the cluster's time. It may be entered several times."""
 
     def __init__(self, clock: Clock) -> None:
-        import time_machine  # only programs in virtual time need it
+        import time_machine  # imported late, because only programs in virtual time need it
 
         self._travel = time_machine.travel
         self._clock = clock

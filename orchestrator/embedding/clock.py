@@ -20,7 +20,7 @@ BUSY_TURNS = 4096
 """After this many iterations of a loop that other code keeps busy, the work of the last timer counts as done. The
 longest chain of messages in one instant, the stop of a whole cluster, takes some hundreds."""
 BLIND_TURNS = 256
-"""Iterations per instant of a loop that hides its queue."""
+"""The number of loop iterations before each time jump, if the loop hides its queue of ready callbacks."""
 
 OUTSIDE_SECONDS = 0.001
 """Real time between two checks while no timer is set: the result is expected from a thread or a socket."""
@@ -115,7 +115,7 @@ class VirtualClock:
             self._outside -= 1
 
     def rest(self, seconds: float) -> None:
-        """Stand still for ``seconds`` of real time from now, which a client outside needs to react."""
+        """Pause virtual time for ``seconds`` of real time, so that an external client has time to react."""
         self._rest_until = time.monotonic() + seconds
 
     async def still(self) -> None:

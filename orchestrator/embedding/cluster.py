@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from orchestrator.testing.recorded import Skipped
 
 RARELY_CHECKED = Retention(check_seconds=COMPACT_MAX_SECONDS)
-"""The store's retention in virtual time: it checks rarely, because each check is one more stop of the clock."""
+"""The store's retention settings in virtual time. Checks are rare, because the virtual clock stops at each timer."""
 START_POLL_SECONDS = 0.001
 START_SECONDS = 30.0
 """How long a start waits for the nodes to register and for the default service account."""

@@ -1,4 +1,4 @@
-"""The cluster of a daemon that takes orders to inject faults (the setting ``faults``)."""
+"""The cluster of a daemon that accepts fault injection requests (the setting ``faults``)."""
 
 from __future__ import annotations
 

@@ -9,7 +9,7 @@ from actors import Actor, Ask, Tell
 
 
 class Kill(Ask[bool]):
-    """Crash the actor at ``path``; its supervisor restarts it. False: no actor runs there."""
+    """Crash the actor at ``path``; its supervisor restarts it. The answer is False if no actor runs there."""
 
     path: str
 
@@ -42,9 +42,10 @@ class Partition(Ask[bool]):
 class Drop(Ask[bool]):
     """Lose this share (0 to 1) of the requests, or of their answers, of users that match ``who``.
 
-    This and the next five hit all clients, over HTTPS too. ``who`` is a shell pattern of users or User-Agents, ``verb``
-    one or more verbs such as ``create,patch``, ``path`` a pattern of URL paths (``*/pods/web-*``) or of resources
-    (``pods``, ``deployments.apps``). After ``times`` effects the fault ends; 0: it stays until ``Heal``.
+    This fault and the next five in this file affect all clients, including HTTPS clients. ``who`` is a shell pattern of
+    users or User-Agents, ``verb`` one or more verbs such as ``create,patch``, ``path`` a pattern of URL paths
+    (``*/pods/web-*``) or of resources (``pods``, ``deployments.apps``). After ``times`` effects the fault ends; 0: it
+    stays until ``Heal``.
     """
 
     share: float

@@ -100,7 +100,7 @@ class FaultyCluster(Composition):
         self.guests = Guests()
         """Programs that run in this cluster's time."""
         self.usable = asyncio.Event()
-        """Set when clients over HTTPS get answers."""
+        """Set once the cluster is ready to answer HTTPS clients."""
         self.off: set[str] = set()
         """Nodes without power."""
         self.suffered: deque[str] = deque(maxlen=MAX_SUFFERED)

@@ -23,7 +23,7 @@ from orchestrator.embedding.calendar import Calendar
 from orchestrator.embedding.clock import VirtualClock
 
 MAX_TURNS = 64
-"""Iterations after which the cluster's loop runs again."""
+"""The maximum number of consecutive iterations before this loop yields to the cluster's loop."""
 THREAD_SECONDS = 1.0
 """The most real time for which virtual time stands still while a thread of the program works, such as a handler that is
 not async. A thread that works longer, such as a kopf daemon, continues in real time."""
@@ -70,7 +70,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         return super().call_at(when, callback, *args, context=context)
 
     def has(self, port: int) -> bool:
-        """Whether ``port`` is the near end of an open connection of this loop."""
+        """Whether ``port`` is the local port of an open connection of this loop."""
         held = self._sockets.get(port)
         return held is not None and held.fileno() >= 0
 

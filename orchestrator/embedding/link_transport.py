@@ -54,7 +54,7 @@ class LinkTransport:
         return responses
 
     async def _partly(self, requests: list[Request], verdicts: list[Refuse | TimeOut | None]) -> list[Response]:
-        """The answers to a batch when faults answer some of its requests."""
+        """The responses to a batch in which injected faults refuse or time out some of the requests."""
         sent = [one for one, verdict in zip(requests, verdicts, strict=True) if is_applied(verdict)]
         arrived = iter(await self._inner.batch(sent) if sent else ())
         answers = [next(arrived) if is_applied(verdict) else None for verdict in verdicts]
@@ -105,7 +105,8 @@ class LinkSubscription:
         await self._inner.credit(frames)
 
     def silence(self) -> None:
-        """Stop the frames. The subscriber notices it, or is notified, after ``SILENCE_SECONDS``."""
+        """Stop delivering events. After ``SILENCE_SECONDS`` the subscriber detects the silence, or the link reports
+        it."""
         self._inner.close_nowait()
         if self._links.reports_silence:
             self._links.clock.call_later(SILENCE_SECONDS, self.end)

@@ -85,7 +85,7 @@ class Links:
 
     @property
     def sound(self) -> bool:
-        """Whether no fault of requests is in force."""
+        """Whether no fault that affects requests is active."""
         return not (self.faults or self._cut or self.ambushes)
 
     def heal(self) -> None:
@@ -134,7 +134,7 @@ class Links:
         return most * self.random.random()
 
     def late(self, call: Call) -> float:
-        """After how many seconds the write ``call`` is applied; 0: at once."""
+        """The delay in seconds before the write ``call`` is applied; 0 if it is applied at once."""
         for fault, standing in self.faults.of(Late, call):
             if self.random.random() < fault.share:
                 self.counts["write late"] += 1
@@ -247,7 +247,7 @@ class Links:
         self.tell(Lost(call.user, call.requests[0].verb if call.requests else "", call.text(), answer))
 
     async def give_up(self, call: Call, ask: Callable[[], Coroutine[Any, Any, Any]]) -> None:
-        """If the write is to be late, apply it in the background and raise ``TransportError``."""
+        """If a ``Late`` fault hits this write, raise ``TransportError`` and apply the write later in the background."""
         seconds = self.late(call)
         if seconds > 0.0:
             self.spawn(_arrive(self._clock(call), seconds, ask), f"late {call.text()} of {call.user}")
@@ -260,4 +260,4 @@ async def _arrive(clock: Clock, seconds: float, ask: Callable[[], Coroutine[Any,
     try:
         await ask()
     except (TransportError, StatusError):
-        return  # the caller has given up
+        return  # The caller already got an error, so nobody waits for this one.

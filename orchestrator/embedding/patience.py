@@ -23,7 +23,7 @@ class Patience:
         self._requests = door.requests if door else 0
 
     async def lasts(self) -> bool:
-        """Let a moment of real time pass, in which virtual time stands still. False: no client will react any more."""
+        """Wait briefly in real time while virtual time stands still. Returns whether a client may still react."""
         now = time.monotonic()
         if self._door is None or not self._door.clients:
             return False
@@ -34,7 +34,7 @@ class Patience:
         return True
 
     def renewed(self) -> bool:
-        """Whether a client made a request since the last call: what it asked for may need virtual time."""
+        """Whether a client made a request since the last call. Its effects may need more virtual time."""
         assert self._door is not None, "only a served cluster has clients"
         before, self._requests = self._requests, self._door.requests
         if self._requests == before:

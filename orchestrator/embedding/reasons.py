@@ -49,6 +49,7 @@ async def chain_lines(
     async def replay(key: str, node: str, objects: Mapping[str, Sequence[Encoded]]) -> Object:
         from orchestrator.scheduler.replay import explain
 
-        return explain(config.scheduler, key, node, objects)  # a deterministic loop has no threads
+        # This runs inline, because a deterministic loop has no threads.
+        return explain(config.scheduler, key, node, objects)
 
     return list(lines(await story(api, MASTERS, Subject(kind, namespace, name), replay), now))

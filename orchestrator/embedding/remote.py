@@ -8,7 +8,7 @@ from typing import Any
 
 
 class Remote:
-    """``target``, with ``run`` for the coroutines of its methods. Other attributes are those of ``target``."""
+    """A proxy for ``target`` that passes the coroutines of its async methods to ``run``."""
 
     def __init__(self, target: Any, run: Callable[[Coroutine[Any, Any, Any]], Any]) -> None:
         self._target = target

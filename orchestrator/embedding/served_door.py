@@ -106,11 +106,11 @@ class ServedDoor(HttpDoor):
         self._links = links
         self._usable = usable
         self.switches: Routes | None = None
-        """Answers the routes of tests; None: there are none."""
+        """The handler of the routes that control time and faults; None if they are not served."""
         self.requests = 0
         """How many requests clients have made."""
         self.guests = Guests()
-        """Clients in the cluster's own time."""
+        """The client programs that run on the cluster's clock."""
         self.asked = asked
         self._began = began
 
@@ -161,7 +161,7 @@ class ServedDoor(HttpDoor):
                 return await self._watch(call, request, who)
             if call.requests[0].target.subresource in STREAMS:
                 await self._links.judge(call)
-            if call.url:  # not a resource, so ``ask`` is not called
+            if call.url:  # The request is not for a resource, so it never reaches ``ask``.
                 return await self._links.perform(call, lambda: super(ServedDoor, self).serve(request, who))
             return await super().serve(request, who)
         except TransportError as lost:
@@ -206,7 +206,8 @@ class ServedDoor(HttpDoor):
         except asyncio.CancelledError:
             if watch.is_silent:
                 with self._streams.held():
-                    await asyncio.Event().wait()  # until the client disconnects or the cluster stops
+                    # Keep the connection open until the client disconnects or the cluster stops.
+                    await asyncio.Event().wait()
             raise
         finally:
             self._links.closed(watch)

@@ -1,4 +1,4 @@
-"""The faults of requests that are in force, and which requests they hit. Pure."""
+"""The active faults that affect requests, and the requests that each of them matches. Pure."""
 
 from __future__ import annotations
 
@@ -35,8 +35,8 @@ REASONS = {
 class Call(NamedTuple):
     """Requests that a client sends together.
 
-    ``agent`` is the User-Agent of a client that comes over HTTPS, ``url`` the path of its request, ``clock`` the one
-    that it uses; None: the cluster's.
+    ``agent`` is the User-Agent of a client that comes over HTTPS, ``url`` the path of its request, and ``clock`` the
+    client's clock (None for the cluster's clock).
     """
 
     user: str
@@ -165,5 +165,5 @@ def refusal(fault: Refuse | TimeOut) -> StatusError:
 
 
 def is_applied(verdict: Refuse | TimeOut | None) -> bool:
-    """Whether the server performs a request with this fault, or without one."""
+    """Whether the server performs a request that the fault ``verdict`` hits. True if there is no fault."""
     return verdict is None or (isinstance(verdict, TimeOut) and verdict.applied)

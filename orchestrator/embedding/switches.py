@@ -42,7 +42,7 @@ class Inject(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Turned(Protocol):
-    """What the routes need of a cluster."""
+    """The part of a cluster's interface that the routes use."""
 
     system: System
 
@@ -76,7 +76,7 @@ class Switches:
         }
 
     async def turn(self, path: str, body: bytes) -> Object:
-        """Raises ``StatusError`` for a request that makes no sense."""
+        """Perform a POST request to one of the routes. Raises ``StatusError`` if the request is invalid."""
         try:
             if path == ADVANCE:
                 return await self._advance(msgspec.json.decode(body, type=Advance))

@@ -37,7 +37,8 @@ async def run_turns(loop: asyncio.AbstractEventLoop, ready: deque[asyncio.Handle
                 handle = ready.popleft()
                 if not handle.cancelled():
                     handle._run()
-        if before:  # the loop has counted the ready callbacks before this one, and will take as many from the queue
+        # The loop will pop as many callbacks as it counted at the start of its iteration, so add placeholders.
+        if before:
             ready.extendleft([nothing] * before)
         if not done.done():
             done.set_result(turns)

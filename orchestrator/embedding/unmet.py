@@ -14,7 +14,7 @@ from orchestrator.embedding.reference import title_of_key
 from orchestrator.store.protocol import Step
 
 SHOWN_PODS = 3
-"""Pods that get a line of their own in the message."""
+"""The maximum number of pods that get their own line in the message."""
 YOU = "you"
 """How a failure message names the program that embeds the cluster, when it lists who caused a change."""
 
@@ -27,7 +27,7 @@ class Evidence(msgspec.Struct, frozen=True):
     nodes: Sequence[Object] = ()
     all_pods: Sequence[Object] = ()
     steps: Sequence[Step] = ()
-    """The chain of causes for which the first pod that is not ready should exist, newest first."""
+    """The chain of causes that explains why the first unready pod should exist, newest first."""
     trigger: Sequence[Step] = ()
     """The chain of causes that created this pod, newest first, as far as it differs from ``steps``."""
 

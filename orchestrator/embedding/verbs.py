@@ -91,8 +91,8 @@ class ClusterVerbs(FaultyCluster):
         return clock.passing() if isinstance(clock, VirtualClock) else nullcontext()
 
     def _asking(self) -> AbstractContextManager[None]:
-        """As ``_passing``, for plain requests. They do not advance the time of a served cluster, whose other clients
-        run in real time."""
+        """The context for the API requests of verbs such as ``apply``. Virtual time advances in it as in ``_passing``,
+        unless the cluster serves HTTPS: its HTTPS clients run in real time."""
         return nullcontext() if self.config.listen is not None else self._passing()
 
     # The verbs of kubectl

@@ -82,7 +82,7 @@ async def operate(cluster: ClusterVerbs, path: Path, options: dict[str, Any]) ->
     registry = handlers(path)
     settings = options.setdefault("settings", kopf.OperatorSettings())
     settings.watching.inactivity_timeout = QUIET_SECONDS
-    settings.process.ultimate_exiting_timeout = None  # kopf would kill this process
+    settings.process.ultimate_exiting_timeout = None  # With a timeout, kopf would kill the test's process.
     kinds = {each.reason.value for each in registry._webhooks.get_all_handlers()}
     if kinds:
         serving = cluster.webhooks()

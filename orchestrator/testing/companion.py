@@ -49,7 +49,7 @@ class Companion:
             clock = "virtual" if self._virtual else "real"
             options: dict[str, Any] = {"serve": self._entrance, "clock": clock, "system_pods": self._system_pods}
             cluster = Cluster.start(self._nodes, **options)
-        except Exception as error:  # the command would wait for ever, whatever the reason is
+        except Exception as error:  # Report every kind of error, or the command would wait for ever.
             self.failure = f"{type(error).__name__}: {error}"
             self._failed()
             return
@@ -83,13 +83,13 @@ def log_errors_only() -> None:
     """Keep the output of the command free of what the cluster logs about itself."""
     from orchestrator.daemon.process import plain_logs
 
-    plain_logs()  # first, because it keeps structlog from importing rich
+    plain_logs()  # Call this before importing structlog: it keeps structlog from importing rich.
     import logging
 
     import structlog
 
     def without_kills(logger: Any, method: str, event: MutableMapping[str, Any]) -> MutableMapping[str, Any]:
-        if event.get("reason") == "killed":  # an actor that a fault has ended
+        if event.get("reason") == "killed":  # An injected fault killed the actor.
             raise structlog.DropEvent
         return event
 

@@ -28,7 +28,7 @@ MAX_LINES = 8
 
 
 async def overview(cluster: Cluster) -> list[tuple[str, str]]:
-    """The state of the cluster, by titles."""
+    """The state of the cluster, as titled sections."""
     found = [
         ("cluster", await _summary(cluster)),
         ("pods that are not ready", await _troubled(cluster)),

@@ -25,7 +25,7 @@ LATE = ("HorizontalPodAutoscaler", "PodDisruptionBudget")
 """Kinds that are created last, because they refer to pods."""
 HASH, REVISION = "pod-template-hash", "controller-revision-hash"
 TOKEN_VOLUME = "kube-api-access-"
-"""Begins the name of the volume that the API server adds to each pod."""
+"""The name prefix of the token volume that the API server adds to each pod."""
 ENDED = ("Succeeded", "Failed")
 MADE_BY_A_COPY = ("componentstatuses", "controllerrevisions", "endpoints", "endpointslices", "events", "leases")
 """Resources that the components of the copy maintain themselves."""
@@ -42,7 +42,7 @@ def objects_of(values: Iterable[Value]) -> list[Object]:
 
 
 async def let_pods_leave(cluster: ClusterVerbs, seconds: float) -> None:
-    """Pods leave a node without power only after minutes, in which nothing is written. Waits at most ``seconds``."""
+    """Wait at most ``seconds`` for pods to leave powered-off nodes, which takes minutes without any write."""
 
     def stays(pod: Object) -> bool:
         here = pod["spec"].get("nodeName") in cluster.off and not _is_over({**pod, "kind": "Pod"})
@@ -107,7 +107,7 @@ def _owner(obj: Object) -> Object | None:
 
 
 async def _labels(cluster: ClusterVerbs) -> dict[tuple[str, str], dict[str, str]]:
-    """By kind and key of each restored workload, the label by which its pods belong to its current template."""
+    """For each restored workload, by kind and key: the label that marks the pods of its current template."""
     found: dict[tuple[str, str], dict[str, str]] = {}
     for replicas in (await cluster.client.list(REPLICASETS)).objects():
         owner, label = _owner(replicas), (replicas["metadata"].get("labels") or {}).get(HASH)

@@ -111,7 +111,7 @@ def setup_of(item: pytest.Item | pytest.Module) -> Setup:
     if str(options.pop("version", VERSION)) != VERSION:
         raise pytest.UsageError(f"{item.nodeid}: expected version {VERSION!r}, the one that is served")
     seed = options.pop("seed", None)
-    module = isinstance(item, pytest.Module)  # a module asks for the cluster that its tests share
+    module = isinstance(item, pytest.Module)  # For a module, this is the setup of the cluster that its tests share.
     shared = bool(options.pop("shared", False)) or module
     served = any(name in DOORS for name in getattr(item, "fixturenames", ())) or bool(options.get("serve")) or module
     if served and seed is not None:
@@ -156,7 +156,7 @@ class LazyCluster:
 
 
 class LazyPart:
-    """Represents the ``client`` or the ``faults`` of a cluster in the same way."""
+    """A proxy for the ``client`` or the ``faults`` of a ``LazyCluster``. Awaiting a method starts the cluster."""
 
     def __init__(self, cluster: LazyCluster, part: str) -> None:
         self._cluster = cluster

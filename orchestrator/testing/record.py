@@ -12,7 +12,7 @@ from actors import Header
 from actors.codec import Frame, body_of
 
 MAX_FRAMES = 2_000_000
-"""Messages kept; later ones are only counted."""
+"""The maximum number of recorded messages; later ones are only counted."""
 
 
 class Seen(msgspec.Struct, frozen=True):

@@ -118,7 +118,7 @@ def _machine_of(node: Object) -> Object:
 
 
 def _without_generated(spec: Object) -> Object:
-    """Without the selector and the labels that contain the uid of the original Job."""
+    """A Job's spec without the generated selector and labels, which refer to the original Job."""
     if spec.get("manualSelector"):
         return spec
     template = {**spec["template"]}
@@ -278,7 +278,7 @@ async def _do(cluster: ClusterVerbs, act: Act) -> None:
 
 
 def _replacement(act: Act) -> Object:
-    """The object of an update. Only one that is not a subresource is cleaned: ``clean`` removes the status."""
+    """The body for a replayed update. A subresource update skips ``clean``, which would remove the status."""
     if not act.subresource:
         return clean(act.body)
     meta = {name: value for name, value in act.body["metadata"].items() if name not in SERVER_FIELDS}

@@ -18,16 +18,16 @@ NAMESPACED = frozenset(("apply", "get", "find", "list", "delete", "wait"))
 
 async def _awaited(future: Future[Any]) -> Any:
     if isinstance(asyncio.get_running_loop(), DeterministicLoop):
-        return future.result()  # such a loop cannot wait for a thread
+        return future.result()  # A deterministic loop cannot await a thread, so this blocks.
     return await asyncio.wrap_future(future)
 
 
 class Tenant:
-    """The verbs of ``Cluster`` in one namespace: awaitable ones for an async test, blocking ones for another."""
+    """The verbs of ``Cluster`` in one namespace: awaitable ones for an async test, blocking ones otherwise."""
 
     def __init__(self, blocking: BlockingCluster, namespace: str, *, awaited: bool, folder: Path | None = None) -> None:
         self._blocking = blocking
-        blocking.cluster.folder = folder  # tests run one at a time
+        blocking.cluster.folder = folder  # Sharing this setting is safe, because tests run one at a time.
         self._awaited = awaited
         self.namespace = namespace
         self.client = Remote(blocking.cluster.client, self._run)

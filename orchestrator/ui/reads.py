@@ -18,11 +18,11 @@ from orchestrator.why.search import Lacks, Read, ReadChange, ReadPast, Subject, 
 
 REQUEST_SECONDS = 30.0
 MAX_OBJECTS = 5000
-"""Objects that one read of a diagnosis returns at most."""
+"""The maximum number of objects that one read of a diagnosis returns."""
 
 
 async def read(api: Ref[Any], who: Identity, wanted: Wanted) -> Any:
-    """What the user may not read is left out of the answers."""
+    """Perform one read of a diagnosis as the user ``who``. The result omits what that user may not read."""
     match wanted:
         case Read() if wanted.name:
             response = await api.ask(ApiRequest(who, get(wanted.kind, wanted.name, wanted.namespace)), REQUEST_SECONDS)
@@ -43,7 +43,7 @@ async def read(api: Ref[Any], who: Identity, wanted: Wanted) -> Any:
         case ReadChange(revision=revision):
             timeline = await api.ask(ReadTimeline(who, after=revision - 1, before=revision + 1), REQUEST_SECONDS)
             return next((_subject(one.target, one.kind) for one in timeline.changes), None)
-    return ""  # the page shows logs itself
+    return ""  # No log is returned, because the web page shows logs itself.
 
 
 def asked_about(request: web.BaseRequest, kinds: Catalog) -> Subject:

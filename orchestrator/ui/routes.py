@@ -73,7 +73,7 @@ def is_own(path: str) -> bool:
 
 
 async def serve_own(api: Ref[Any], request: web.BaseRequest, who: Identity) -> web.Response:
-    """Routes that need no permission of their own."""
+    """Answer a request to one of the routes that need no RBAC permission of their own."""
     return await OWN[request.path](api, request, who)
 
 

@@ -19,9 +19,9 @@ SESSION_SECONDS = 12 * 3600.0
 ACCOUNT_SESSION_SECONDS = 3600.0
 """The lifetime of a ServiceAccount's session, equal to that of its own tokens. Deleting the account does not end it."""
 MAX_LINKS = 1000
-"""Links that have not expired. A new one replaces the oldest."""
+"""The maximum number of unexpired login links. At the limit, a new link replaces the oldest."""
 PREFIX = "podium-session."
-"""Begins each token, so that other tokens are told apart without a look at their contents."""
+"""The prefix of session tokens, which distinguishes them from other tokens without parsing them."""
 ALGORITHM = "HS256"
 
 
@@ -33,7 +33,7 @@ class Opened:
 
 
 class Sessions:
-    """``secret`` None: the server has no key, and nobody can log in."""
+    """Issues login links and session tokens. If ``secret`` is None, the server has no key and nobody can log in."""
 
     def __init__(self, secret: bytes | None) -> None:
         self._secret = secret

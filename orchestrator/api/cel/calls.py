@@ -58,7 +58,7 @@ def called(node: Call, parts: list[Code], types: list[Type]) -> tuple[Run, int]:
 
 
 def _chosen(function: str, overloads: tuple[Overload, ...]) -> Callable[..., Any]:
-    """Calls the overload for the types that the arguments have."""
+    """Returns a function that selects the overload by the runtime types of its arguments, and calls it."""
     known: dict[tuple[type, ...], Callable[..., Any]] = {}
 
     def work(*arguments: Any) -> Any:

@@ -17,7 +17,7 @@ Charge = Callable[[list[Any], Any], int]
 
 
 def charge_of(function: str, overload: str) -> Charge | None:
-    """``overload`` "": it is chosen during the evaluation."""
+    """The cost function of a call, if it has one. ``overload`` is "" if the overload is chosen at run time."""
     return _BY_OVERLOAD.get(overload) or _BY_FUNCTION.get(function)
 
 

@@ -166,7 +166,7 @@ class Checker:
         if node.target is not None:
             prefix = dotted(node.target)
             functions = self._function(f"{prefix}.{node.function}") if prefix else None
-            if functions:  # ``sets.contains`` is a function, and ``sets`` no variable
+            if functions:  # ``sets.contains`` is a function; ``sets`` is not a variable
                 node.function, node.target = f"{prefix}.{node.function}", None
                 return self._resolved(node, functions, types)
             types = [self._check(node.target), *types]

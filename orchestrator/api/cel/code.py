@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 Values = list[Any]
-"""The cost so far, the variables, and the variables of macros."""
+"""The state of one evaluation: the cost so far, then the values of the variables and of the macro variables."""
 Run = Callable[[Values], Any]
 
 
@@ -19,7 +19,7 @@ class Code(NamedTuple):
     root: int = 0
     """The cost of a path's first operand. It is not charged when the path is a branch of ``?:`` or an index."""
     is_path: bool = False
-    """Whether it is a variable with selections and indices, which cost less than those of other values."""
+    """Whether this is a path: a variable followed by selections and indices, which cost less in a path."""
     is_constant: bool = False
 
     @property

@@ -23,19 +23,19 @@ from orchestrator.api.cel.types import TYPE_NAMES, VARIABLES, Type, is_optional
 from orchestrator.api.cel.values import NOTHING, Optional, contains, equal, runtime_type
 
 _PLAIN = frozenset({"int", "uint", "double", "timestamp", "duration", "type"})
-"""Types whose values Python compares as expressions do, at the cost 1."""
+"""Types for which Python's comparison gives the same result as CEL's. Comparing them costs 1."""
 
 
 class Compiler:
-    """Compiles one expression. ``slots`` are the places of the variables."""
+    """Compiles one expression. ``slots`` maps each variable's name to its index in the ``Values`` list."""
 
     def __init__(self, slots: dict[str, int]) -> None:
         self._slots = dict(slots)
         self._codes: dict[int, Code] = {}
         self.pending: dict[int, Code] = {}
-        """The expressions of variables that are evaluated at their first use, by the variable's place."""
+        """The expressions of variables that are evaluated at their first use, by the variable's index."""
         self.length = len(slots) + 1
-        """How many values an evaluation holds: those of all variables, and one more."""
+        """The length of the ``Values`` list: one entry for each variable, and one for the cost."""
 
     def compile(self, node: Node) -> Code:
         found = self._codes.get(id(node))
@@ -63,7 +63,7 @@ class Compiler:
                 return fold(self, node)
 
     def slot(self, name: str) -> int:
-        """A place for a variable of a macro."""
+        """Allocates an index in the ``Values`` list for a macro's variable."""
         self._slots[name] = place = self.length
         self.length += 1
         return place
@@ -277,7 +277,7 @@ _SPECIAL = {
     "or": "_or",
     "orValue": "_or",
 }
-"""The methods for operators that do not evaluate all of their arguments, or for all types."""
+"""The compile method of each operator that short-circuits or that accepts all types."""
 
 
 def _needed(place: int, start: Code) -> Run:
@@ -298,7 +298,7 @@ def _checked_pattern(pattern: str) -> None:
 
 
 def _selected(run: Run, field: str, type: Type) -> Run:
-    """Fields of objects that are null do not exist."""
+    """Compiles a field selection. An object's field whose value is null counts as missing."""
     if type == VARIABLES:
         return lambda values: run(values)[field]
     if type.kind == "object":
@@ -327,7 +327,7 @@ def _selected(run: Run, field: str, type: Type) -> Run:
 
 
 def _spelled(whole: Any, field: Any) -> Any:
-    """A field that has another name in JSON, because ``x-y`` cannot be written in an expression."""
+    """Looks up a field by its unescaped JSON name: an expression has to write ``x-y`` as ``x__dash__y``."""
     if isinstance(whole, Optional):
         return _maybe_item(whole, field)
     if isinstance(whole, dict) and isinstance(field, str) and unescaped(field) in whole:

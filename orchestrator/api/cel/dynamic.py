@@ -9,7 +9,7 @@ if TYPE_CHECKING:
 
 
 def compile_dynamic(text: str, *variables: str) -> Program:
-    """``evaluate`` of the result takes the values of the variables. Raises CelError."""
+    """Compiles ``text`` to a program whose ``evaluate`` takes the values of ``variables``. Raises CelError."""
     from orchestrator.api.cel.checker import Environment
     from orchestrator.api.cel.program import compile_program
     from orchestrator.api.cel.types import DYN

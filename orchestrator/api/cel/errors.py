@@ -12,7 +12,7 @@ class EvaluationError(Exception):
 
 
 class CostExceeded(Exception):
-    """The evaluation reached the cost limit of one expression. Unlike other errors, no ``||`` makes up for it."""
+    """The evaluation reached the cost limit of one expression. Unlike other errors, ``||`` never suppresses it."""
 
 
 FAILURES = (EvaluationError, TypeError, AttributeError, OverflowError)
@@ -24,7 +24,7 @@ def no_overload() -> EvaluationError:
 
 
 def described(error: Exception) -> str:
-    """One of ``FAILURES`` in the words of Kubernetes."""
+    """Kubernetes' error message for an exception in ``FAILURES``."""
     if isinstance(error, EvaluationError):
         return str(error)
     return "integer overflow" if isinstance(error, OverflowError) else "no such overload"

@@ -18,7 +18,7 @@ TEXT = 0.1
 PATTERN = 0.25
 """The cost factor for each character of a regular expression. It is multiplied by the cost of reading the text."""
 CHECK_COST = 350_000
-"""The cost of an access check: one expression can make two."""
+"""The cost of an access check. The cost limit of one expression allows two checks."""
 MAX_PATTERN = 128
 MAX_FORMAT = 64
 
@@ -27,7 +27,7 @@ class Argument(NamedTuple):
     size: Range
     type: Type
     item: Type | None
-    """The first parameter of the type."""
+    """The first type parameter of ``type``, such as the item type of a list."""
     item_size: Range | None
     value: Any
     """The value of a literal."""
@@ -127,7 +127,7 @@ def _selector(arguments: Arguments) -> Estimate:
 
 
 def _in_network(more: Range, *, text: bool) -> Callable[[Arguments], Estimate]:
-    """``text``: the second argument has to be parsed."""
+    """The estimator for a CIDR containment test. ``text``: the second argument is a string that must be parsed."""
 
     def estimate(arguments: Arguments) -> Estimate:
         cost = plus(scaled((8, 32), TEXT), more)

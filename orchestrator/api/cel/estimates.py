@@ -19,7 +19,7 @@ from orchestrator.api.cel.values import size
 LIST_COST, MAP_COST, OBJECT_COST = (10, 10), (30, 30), (40, 40)
 
 Place = tuple[str, ...]
-"""Where a value is: the name of a variable, and then fields, ``@items``, ``@keys`` or ``@values``."""
+"""The path of a value: a variable's name, followed by fields, ``@items``, ``@keys`` or ``@values``."""
 
 
 class Entries(NamedTuple):

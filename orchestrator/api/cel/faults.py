@@ -1,4 +1,4 @@
-"""Faults of an expression with their places, as Kubernetes shows them."""
+"""Compile errors of an expression with their positions, formatted as by Kubernetes."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 MAX_SHOWN = 100
 NOWHERE = -1
-"""The place of faults that concern the whole expression."""
+"""The position of errors that concern the whole expression."""
 
 
 class Fault(NamedTuple):

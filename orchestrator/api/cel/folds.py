@@ -1,4 +1,4 @@
-"""Evaluates macros as loops. They cost as much as their definition with an accumulator."""
+"""Evaluates macros as loops. A loop is charged the same cost as the macro's expansion with an accumulator."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from orchestrator.api.cel.tree import Fold, Node
 from orchestrator.api.cel.types import Type
 
 PENDING = object()
-"""Stands for a value that was not needed yet."""
+"""The placeholder for a lazy variable that has not been evaluated yet."""
 
 
 class Compiler(Protocol):
@@ -46,7 +46,7 @@ def fold(compiler: Compiler, node: Fold) -> Code:
 
 
 class _Each:
-    """Goes through the items, and puts each into its variables."""
+    """Iterates over the items of a macro's list or map."""
 
     def __init__(self, items: Any, steps: Callable[[Any], Iterable[Any]], first: int, second: int) -> None:
         self._items = items
@@ -178,7 +178,7 @@ _ADD: dict[str, Callable[[Any, Any, Any], None]] = {
 
 
 def _bind(compiler: Compiler, node: Fold) -> Code:
-    """Gives a value a name. It is evaluated when it is needed."""
+    """Compiles ``cel.bind``. The bound expression is evaluated at its first use."""
     start = compiler.compile(node.start)
     scope = compiler.scope()
     place = compiler.slot(node.accumulator)

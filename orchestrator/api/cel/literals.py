@@ -20,7 +20,7 @@ _PARSERS: dict[str, Callable[[str], object]] = {
 
 
 def call_faults(call: Call) -> Iterator[Fault]:
-    """A wrong constant in a call."""
+    """Yields the errors in a call's constant arguments, such as a literal that the function cannot parse."""
     parse = _PARSERS.get(call.function)
     first = call.arguments[0] if call.arguments else None
     if parse is not None and isinstance(first, Literal):
@@ -51,7 +51,7 @@ def _format_faults(call: Call, text: Literal, values: Listing) -> Iterator[Fault
 
 
 def mixture_faults(literal: Listing | Mapping) -> Iterator[Fault]:
-    """Items of another type than the first one."""
+    """Yields errors for the items of a list or map literal whose type differs from that of the first item."""
     if isinstance(literal, Listing):
         types = [
             unwrapped(each.type) if place in literal.optional else each.type for place, each in enumerate(literal.items)

@@ -36,7 +36,7 @@ _OPERAND_NAMES = (
 
 
 def parse(text: str, *, binds: bool = False) -> Node:
-    """``binds``: ``cel.bind`` is a macro. Raises CelError."""
+    """Parses an expression to a syntax tree. ``binds`` enables the macro ``cel.bind``. Raises CelError."""
     if len(text) > MAX_CHARACTERS:
         size = f"size: {len(text)}, limit {MAX_CHARACTERS}"
         raise CelError(shown(text, [Fault(NOWHERE, f"expression code point size exceeds limit: {size}")]))
@@ -44,7 +44,7 @@ def parse(text: str, *, binds: bool = False) -> Node:
 
 
 class _SyntaxFault(Exception):
-    """What follows cannot be parsed."""
+    """Aborts parsing, because the rest of the expression cannot be parsed."""
 
 
 class _Parser:
@@ -298,7 +298,7 @@ class _Parser:
 
 
 def _qualified(node: Node) -> str:
-    """The dotted name that the node is; "" for every other node."""
+    """The node as a dotted name such as ``a.b.c``; "" if it is not such a name."""
     parts: list[str] = []
     while isinstance(node, Select) and not node.tests:
         parts.append(node.field)

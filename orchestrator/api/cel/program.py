@@ -48,13 +48,13 @@ class Program:
         self.needed = tuple(name if name in self.used else "" for name in variables)
         """The variables whose values ``evaluate`` takes, in their order; "" in place of those that are not used."""
         self.compares = any(_compares(call) for call in checker.calls)
-        """Whether it compares whole objects or lists, or passes them on."""
+        """Whether the expression compares whole objects or lists, or passes them on."""
         self._run: Run = code.run
         self._cost = code.cost
         self._more = [None] * (compiler.length - len(variables) - 1)
 
     def evaluate(self, *values: Any) -> Outcome:
-        """``values``: those of the variables, in the order in which they were declared."""
+        """Evaluates the expression. ``values`` has the values of the variables, in the order of their declaration."""
         frame = [self._cost, *values, *self._more]
         start_spending()
         try:

@@ -49,7 +49,7 @@ class Declared(msgspec.Struct, eq=False):
 
     type: Type
     least: int
-    """The fewest bytes of a value in JSON."""
+    """The minimum size of a value in JSON, in bytes."""
     most: int = 0
     """The greatest length of a string, list or map."""
     item: Declared | None = None
@@ -58,7 +58,7 @@ class Declared(msgspec.Struct, eq=False):
     """The types of the fields, by the fields' names in expressions."""
 
     def at(self, place: tuple[str, ...]) -> Declared | None:
-        """What is declared for a value within this one. The first part of ``place`` is the variable."""
+        """The declared type of the nested value at the path ``place``, whose first part is the variable's name."""
         if not place:
             return None
         found: Declared | None = self
@@ -86,7 +86,10 @@ class Declared(msgspec.Struct, eq=False):
 
 
 def declared(schema: Object, name: str = "selfType", *, root: bool = False) -> Declared | None:
-    """None for data that expressions cannot see. ``root``: the schema is that of a whole resource."""
+    """The CEL type of a schema, with its size limits; None for data that expressions cannot access.
+
+    ``root`` says that the schema describes a whole resource.
+    """
     length = schema.get("maxLength")
     if schema.get("x-kubernetes-int-or-string"):
         return Declared(DYN, 1, max(length, 0) * 4 if length is not None else MAX_REQUEST_BYTES - 2)

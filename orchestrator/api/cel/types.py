@@ -117,7 +117,7 @@ def is_optional(type: Type) -> bool:
 
 
 def unwrapped(type: Type) -> Type:
-    """The type of the value in an optional; every other type itself."""
+    """The type of the value in an optional. Any other type is returned unchanged."""
     return type.parameters[0] if type.name == "optional_type" else type
 
 

@@ -28,7 +28,7 @@ class Bindings(dict[str, Type]):
         return len(self._before)
 
     def undo(self, mark: int) -> None:
-        """Forget what was bound since the mark."""
+        """Remove the bindings that were made since the mark."""
         while len(self._before) > mark:
             name, before = self._before.pop()
             if before is None:

@@ -33,14 +33,14 @@ from orchestrator.api.cel.types import (
 
 NANO = 1_000_000_000
 MAX_STEPS = 5_000_000
-"""Items that one evaluation may compare or convert. Lists that contain the same list many times have few items of their
-own, but take very long to go through."""
+"""The maximum number of items that one evaluation may compare or convert. A list that contains the same list many times
+is short, but takes very long to traverse."""
 
 _steps = [0]
 
 
 def spend(count: int) -> None:
-    """Called before something goes through ``count`` items. Raises CostExceeded."""
+    """Counts ``count`` items that are about to be traversed against ``MAX_STEPS``. Raises CostExceeded."""
     _steps[0] += count
     if _steps[0] > MAX_STEPS:
         raise CostExceeded

@@ -15,7 +15,7 @@ _KNOWN = frozenset(
         *("status.phase", "status.hostIP", "status.hostIPs", "status.podIP", "status.podIPs"),
     )
 )
-"""Fields that a reference can name; each place accepts some of them."""
+"""All fields that a ``fieldRef`` can name. Each use of ``fieldRef`` accepts a subset."""
 _WITH_KEYS = ("metadata.annotations", "metadata.labels")
 _RESOURCES = ("cpu", "ephemeral-storage", "memory")
 _AMOUNTS = tuple(f"{kind}.{name}" for kind in ("limits", "requests") for name in _RESOURCES)

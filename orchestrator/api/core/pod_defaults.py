@@ -169,7 +169,7 @@ def canonicalize_resources(resources: Object) -> None:
 
 
 def _default_host_ports(spec: Object) -> None:
-    """Pod templates do not get this default: the ports would stay when ``hostNetwork`` is taken back."""
+    """Sets the default host ports. Templates get none, because they would remain after ``hostNetwork`` is unset."""
     for container in [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]:
         for port in container.get("ports") or ():
             if not port.get("hostPort"):

@@ -64,7 +64,7 @@ def _refuse_tokens(spec: Object, errors: list[FieldError]) -> None:
 
 
 def validate_new_pod(pod: Object) -> list[FieldError]:
-    """Validates what only a new pod has to meet."""
+    """Validates the rules that apply only when a pod is created."""
     spec = pod.get("spec") or {}
     errors: list[FieldError] = []
     if spec.get("ephemeralContainers"):
@@ -96,7 +96,7 @@ def validate_template(template: Object, path: Path, always: str = "") -> list[Fi
 
 
 def validate_pod_spec(spec: Object, path: Path, *, is_pod: bool = False) -> list[FieldError]:
-    """``is_pod`` False: the spec of a pod template. The errors are in upstream's order."""
+    """Validates the spec of a pod, or of a template if ``is_pod`` is false. The errors are in upstream's order."""
     volumes, errors = validate_volumes(spec.get("volumes") or [], path.child("volumes"))
     if claims := spec.get("resourceClaims"):
         errors.extend(validate_claims(claims, path.child("resourceClaims")))
@@ -163,7 +163,7 @@ _HOST_PORT_TEXT = "must match `containerPort` when `hostNetwork` is true"
 
 
 def _validate_host_network(spec: Object, path: Path, errors: list[FieldError], is_pod: bool) -> None:
-    """A template may leave out the host port; its pods get one by default."""
+    """Validates that host ports equal container ports. A template may omit them; its pods get them by default."""
     for position, container in enumerate(spec.get("containers") or ()):
         for number, port in enumerate(container.get("ports") or ()):
             used = port.get("hostPort") or 0

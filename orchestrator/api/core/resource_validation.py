@@ -67,7 +67,7 @@ def _exceeding(name: str, amount: Any, limit: Any, path: Path) -> list[FieldErro
     try:
         difference = compare(amount, limit)
     except QuantityError:
-        return []  # reported for the amount itself
+        return []  # the validation of the quantity itself reports this error
     if difference and name not in _PLAIN and not may_overcommit(name):
         return [invalid(path, str(amount), f"must be equal to {name} limit of {limit}")]
     return (
@@ -99,7 +99,7 @@ def _validate_claims(used: list[Object], claims: Collection[str], path: Path) ->
 
 
 def validate_resize_policy(policies: list[Object], path: Path, restart: str) -> list[FieldError]:
-    """``restart``: the restart policy of the pod."""
+    """Validates a container's ``resizePolicy``. ``restart`` is the pod's restart policy."""
     errors: list[FieldError] = []
     seen: set[str] = set()
     for position, each in enumerate(policies):

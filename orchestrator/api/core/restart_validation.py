@@ -13,7 +13,7 @@ MAX_CODES = 255
 
 
 def validate_restart(container: Object, path: Path) -> list[FieldError]:
-    """``container`` has a ``restartPolicy`` or ``restartPolicyRules``."""
+    """Validates a container's ``restartPolicy`` and ``restartPolicyRules``, at least one of which is set."""
     policy, rules = container.get("restartPolicy"), container.get("restartPolicyRules") or []
     errors: list[FieldError] = []
     if policy is None:

@@ -105,7 +105,7 @@ def uses_windows(spec: Object) -> bool:
 
 
 def validate_windows_host_process(spec: Object, path: Path) -> list[FieldError]:
-    """Validates Windows' host processes: all containers are, or none, and they share the node's network."""
+    """Validates Windows ``hostProcess``: all containers set it or none does, and it requires the host network."""
     whole = ((spec.get("securityContext") or {}).get("windowsOptions") or {}).get("hostProcess")
     own = [
         (path.child(key).index(position), _own_host_process(each))

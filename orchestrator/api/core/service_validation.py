@@ -64,7 +64,7 @@ def _validate_affinity_seconds(spec: Object, errors: list[FieldError]) -> None:
 
 
 def _validate_balancer(spec: Object, kind: str, errors: list[FieldError]) -> None:
-    """The fields of Services with a load balancer."""
+    """Validates the fields that only Services of type LoadBalancer may set."""
     for key in ("loadBalancerSourceRanges", "allocateLoadBalancerNodePorts", "loadBalancerClass"):
         if kind != "LoadBalancer" and spec.get(key) not in (None, []):
             errors.append(forbidden(_SPEC.child(key), "may only be used when `type` is 'LoadBalancer'"))

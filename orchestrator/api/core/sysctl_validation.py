@@ -13,7 +13,7 @@ _SEGMENT = "[a-z0-9]([-_a-z0-9]*[a-z0-9])?"
 _FORMAT = rf"^({_SEGMENT}[\./])*{_SEGMENT}$"
 _NAME = re.compile(_FORMAT[:-1])
 _NAMESPACES = (("net.", "hostNetwork"), ("kernel.shm", "hostIPC"), ("kernel.msg", "hostIPC"), ("fs.mqueue.", "hostIPC"))
-"""Prefixes of names, and the field by which a pod uses the node's namespace for them."""
+"""For each sysctl name prefix: the pod spec field that makes the pod share that kernel namespace with the node."""
 
 
 def validate_sysctls(spec: Object, path: Path) -> list[FieldError]:

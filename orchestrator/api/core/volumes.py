@@ -142,7 +142,7 @@ def _size(spec: Object) -> str:
 
 
 def _fixed(spec: Object, bound: bool) -> Object:
-    """The fields that must not change. Those of a bound claim do not include its size and its attributes class."""
+    """The immutable fields of a claim's spec. A bound claim may change its size and its attributes class."""
     copy, resources = dict(spec), dict(spec.get("resources") or {})
     if bound:
         copy.pop("volumeAttributesClassName", None)

@@ -1,4 +1,4 @@
-"""What the API server says about pods and Services that are valid but probably not what their author wants."""
+"""Warnings for pods and Services that are valid but probably not what their author wants."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def _is_fraction(amount: Any) -> bool:
 
 
 def _hidden_variables(variables: list[Object], path: Path) -> Iterator[str]:
-    """A variable may repeat a name only to extend the earlier value: ``PATH=$(PATH):/more``."""
+    """Warns about repeated environment variables, unless they extend the earlier value: ``PATH=$(PATH):/more``."""
     seen: set[str] = set()
     for position, variable in enumerate(variables):
         name, value = variable.get("name") or "", variable.get("value") or ""

@@ -92,7 +92,7 @@ class Catalog:
         return {key: each.compiled.fingerprint for key, each in self._by_kind.items()}
 
     def since(self, generation: int) -> Definitions:
-        """The changes after ``generation``; everything if that is not a known one."""
+        """The definitions that changed after ``generation``; all definitions if that generation is unknown."""
         if not self._first <= generation <= self.generation:
             return Definitions(self.generation, [definition for definition, _ in self._definitions.values()])
         names = [name for name, changed in self._changes.items() if changed > generation]
@@ -129,7 +129,7 @@ class Catalog:
             self._note(name)
 
     def renew(self) -> None:
-        """Make copies of this catalog ask again, because something beside the definitions has changed."""
+        """Increments ``generation``, so that copies refresh, after something other than a definition has changed."""
         self.generation += 1
 
     def _note(self, name: str) -> None:

@@ -1,4 +1,4 @@
-"""What the schema of one version of a definition is compiled to, when it is needed first. Pure.
+"""The compiled form of the schema of one CustomResourceDefinition version, built at its first use. Pure.
 
 Most kinds of a cluster with hundreds of definitions are never used, so discovery and routing do without this.
 """
@@ -31,7 +31,7 @@ ROOT = Path()
 BLOCKING = frozenset(
     (ErrorType.NOT_SUPPORTED, ErrorType.REQUIRED, ErrorType.TOO_LONG, ErrorType.TOO_MANY, ErrorType.TYPE_INVALID)
 )
-"""Errors that keep the rules from being evaluated."""
+"""Schema errors that prevent the evaluation of the CEL rules."""
 NOT_CHECKED = (
     "some validation rules were not checked because the object was invalid; "
     "correct the existing errors to complete validation"
@@ -60,7 +60,7 @@ def schema_of(version: Object) -> Object:
 
 
 class Compiled:
-    """``selectable`` are the fields that field selectors can use."""
+    """The compiled schema of one version of a definition. ``selectable`` are the fields for field selectors."""
 
     def __init__(self, definition: Object, version: Object, selectable: tuple[str, ...]) -> None:
         self._definition = definition
@@ -73,7 +73,7 @@ class Compiled:
         return spec
 
     def decoded(self) -> Object:
-        """The schema, which the caller does not keep."""
+        """The decoded schema, for callers that use it only briefly."""
         return schema_of(self._version)
 
     @cached_property

@@ -38,7 +38,7 @@ _SELECTABLE = ("string", "boolean", "integer")
 
 
 def conversion_errors(conversion: Object, path: Path) -> Iterator[FieldError]:
-    """The errors in ``spec.conversion``, but for those of its certificates (``bundle_errors``)."""
+    """The errors in ``spec.conversion``, except in its certificates, which ``bundle_errors`` validates."""
     strategy, webhook = conversion.get("strategy") or "", conversion.get("webhook") or {}
     client, versions = webhook.get("clientConfig"), webhook.get("conversionReviewVersions") or []
     client_path, versions_path = path.child("webhookClientConfig"), path.child("conversionReviewVersions")
@@ -92,7 +92,7 @@ def _has_certificate(bundle: str) -> bool:
 
 
 def version_errors(version: Object, path: Path) -> Iterator[FieldError]:
-    """The errors in one of ``spec.versions``, but for those of its name and schema."""
+    """The errors in an entry of ``spec.versions``, except in its name and schema."""
     warning = version.get("deprecationWarning")
     if warning is not None:
         yield from (invalid(path.child("deprecationWarning"), warning, text) for text in _warning_faults(version))

@@ -86,7 +86,7 @@ class CustomResource(Resource):
         return self.converted(made | {"apiVersion": self.api_version})
 
     def current(self, obj: Object) -> Object:
-        """A stored object as the schema of its own version wants it today: pruned, with new defaults.
+        """A stored object adapted to the current schema of its own version: pruned, with new defaults.
 
         ``obj`` may be changed. Only this version's defaults apply: a conversion adds none.
         """

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from orchestrator.api.custom.rules import Rule, Rules
 
 MAX_FAULTS = 1000
-"""Errors reported for one object."""
+"""The maximum number of errors that are reported for one object."""
 BUDGET = 10_000_000
 """What all rules may cost for one object."""
 SLICE = 50_000
@@ -59,7 +59,7 @@ class Expressions:
 
 
 class Unfinished(Exception):
-    """The rules of an object take more than one slice."""
+    """Raised when the rules of an object cost more than one ``SLICE``."""
 
 
 class Slices:
@@ -98,11 +98,12 @@ _slices: ContextVar[Slices | None] = ContextVar("slices", default=None)
 
 
 class _OutOfBudget(Exception):
-    """No further rules are evaluated."""
+    """The cost budget is exhausted, so no further rules are evaluated."""
 
 
 class _Run:
-    """The validation of one object. ``slice``: what may be spent before ``faults`` raises ``Unfinished``."""
+    """The validation of one object. ``slice`` is the CEL cost that it may spend before ``faults`` raises
+    ``Unfinished``."""
 
     def __init__(self, rules: Rules, new: Any, old: Any, slice: int = BUDGET) -> None:
         self._start = rules, new, old
@@ -130,8 +131,11 @@ class _Run:
         return self._found[:MAX_FAULTS]
 
     def _walk(self, rules: Rules, new: Any, old: Any, path: Path, same: tuple[Any, Any]) -> None:
-        """``same``: the innermost value around ``new`` (or ``new`` itself) that also exists in the old object, and its
-        old value. If they are equal, errors are ignored."""
+        """Evaluates the rules of ``new`` and of its nested values.
+
+        ``same`` holds the new and the old form of the innermost value that exists in both objects and that is, or
+        encloses, ``new``. If the two forms are equal, errors are ignored.
+        """
         if new is None or len(self._found) >= MAX_FAULTS:
             return
         if rules.rules:
@@ -237,7 +241,7 @@ def _fields(rules: Rules, value: Object, path: Path) -> Iterator[tuple[str, Rule
 
 
 def _by_keys(old: Any, schema: Object) -> dict[Any, Any]:
-    """The old elements of a list of type ``map`` by their keys. Those of other lists cannot be told apart."""
+    """The old elements of a list of type ``map`` by their keys. Elements of other lists have no identity."""
     keys = schema.get("x-kubernetes-list-map-keys")
     if schema.get("x-kubernetes-list-type") != "map" or not keys or not isinstance(old, list):
         return {}

@@ -27,7 +27,7 @@ def is_known(name: str, type_name: str) -> bool:
 
 
 def check_of(name: str) -> Check | None:
-    """Returns something true for texts of the format. Hyphens in its name do not count; None: it is unknown."""
+    """The function that tests a string for this format; None if the format is unknown. Ignores hyphens in ``name``."""
     return FORMATS.get(name.replace("-", ""))
 
 

@@ -22,7 +22,7 @@ _SCALARS = frozenset(("string", "integer", "number", "boolean"))
 
 
 def normalizer(schema: Object, *, defaults: bool = True) -> Normalize:
-    """For whole objects. Without ``defaults`` it adds nothing: a conversion sets none."""
+    """The function that normalizes whole objects. It sets no defaults if ``defaults`` is false, as for conversions."""
     return _normalizer({**schema, EMBEDDED: True}, defaults, kept=False) or _nothing
 
 
@@ -35,7 +35,7 @@ def has_defaults(schema: Object) -> bool:
 
 
 def _nothing(value: Any) -> None:
-    """Nothing can need a change."""
+    """The normalizer for schemas whose values never need a change."""
 
 
 def _normalizer(schema: Object, defaults: bool, *, kept: bool) -> Normalize | None:
@@ -112,5 +112,5 @@ def _of_object(schema: Object, defaults: bool, kept: bool) -> Normalize:
 
 
 def _field(schema: Object, defaults: bool) -> tuple[Normalize | None, bool]:
-    """What normalizes the field, and whether a null removes it."""
+    """Returns the field's normalizer, and whether the field is removed if it is null."""
     return _normalizer(schema, defaults, kept=False), not schema.get("nullable") and "default" not in schema

@@ -9,7 +9,7 @@ ADVICE = (
     "try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are"
     " declared"
 )
-"""Ends the message about a rule that costs too much."""
+"""The advice at the end of the error message for a rule that costs too much."""
 
 
 def has_rules(schema: Object) -> bool:

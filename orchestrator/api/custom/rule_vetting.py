@@ -20,9 +20,9 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
 
 MAX_COST = 10_000_000
-"""The greatest estimate for a rule, in Kubernetes' units."""
+"""The maximum estimated cost of a rule, in Kubernetes' units."""
 MAX_TOTAL = 100_000_000
-"""The greatest estimate for all rules of one version."""
+"""The maximum estimated cost of all rules of one version."""
 REASONS = ("FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired")
 
 

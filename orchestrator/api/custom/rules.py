@@ -1,4 +1,4 @@
-"""The rules of a schema as programs, each at its place. Pure.
+"""The compiled CEL rules of a schema, as a tree that mirrors the schema. Pure.
 
 They are apart from ``expressions``, because this module imports the whole language.
 """
@@ -22,7 +22,7 @@ _EMBEDDED = "x-kubernetes-embedded-resource"
 
 
 class Rules:
-    """The rules at one place, and those below it.
+    """The validation rules of one schema node and of its descendants.
 
     ``given`` has the rules, ``schema`` the types: a schema in ``allOf`` has none of its own.
     """
@@ -103,7 +103,7 @@ class Rule:
 
     @property
     def compares(self) -> bool:
-        """Whether it names ``oldSelf``."""
+        """Whether the rule uses ``oldSelf``."""
         program = self._compiled[0]
         return program is not None and "oldSelf" in program.used
 

@@ -34,7 +34,7 @@ ABSENT: Any = object()
 
 
 def faults(value: Any, schema: Object, path: Path, old: Any = ABSENT) -> Iterator[FieldError]:
-    """The errors in ``value``, outermost first, but for duplicate elements (``duplicates``).
+    """The errors in ``value``, outermost first, except duplicate elements, which ``duplicates`` reports.
 
     ``old``: the value before an update. What was invalid before may stay as long as it does not change (KEP-4008).
     """
@@ -114,7 +114,7 @@ def _valued(value: Any, schema: Object, path: Path) -> Iterator[FieldError]:
 
 
 def _embedded(value: Object, path: Path) -> Iterator[FieldError]:
-    """The errors in the type of an object inside another."""
+    """The errors in the ``apiVersion`` and ``kind`` of an embedded resource."""
     for name in ("apiVersion", "kind"):
         found, place = value.get(name), path.child(name)
         if name not in value:
@@ -266,7 +266,7 @@ def _number(value: float, schema: Object, path: Path) -> Iterator[FieldError]:
 
 
 def _is_multiple(value: float, unit: float) -> bool:
-    """Fractions may be off by what Go's validator tolerates: 0.3 is a multiple of 0.1."""
+    """Whether ``value`` is a multiple of ``unit``, within Go's tolerance for floats: 0.3 is a multiple of 0.1."""
     if isinstance(value, int) and float(unit).is_integer():
         return not value % int(unit)
     times = value / unit if unit >= 1 else 1 / unit * value

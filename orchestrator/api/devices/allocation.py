@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from orchestrator.apimachinery.encoded import Object
 
 FINALIZER = "resource.kubernetes.io/delete-protection"
-"""On claims that the scheduler has allocated. Only these are deallocated when their last pod ends."""
+"""The finalizer on claims that the scheduler has allocated. Only such claims are deallocated when their last pod
+ends."""
 POD_CLAIM = "resource.kubernetes.io/pod-claim-name"
 """Annotation of a claim made from a template: its name in the pod's ``spec.resourceClaims``."""
 EXTENDED_CLAIM = "resource.kubernetes.io/extended-resource-claim"
@@ -16,7 +17,7 @@ EXTENDED_CLAIM = "resource.kubernetes.io/extended-resource-claim"
 PER_CLASS = ".deviceclass.resource.k8s.io/devices"
 """The suffix that turns the name of a DeviceClass into a resource name of a ResourceQuota."""
 MAX_DEVICES = 32
-"""Devices in one allocation."""
+"""The maximum number of devices in one allocation."""
 MAX_CONSUMERS = 256
 """Entries in ``status.reservedFor``."""
 

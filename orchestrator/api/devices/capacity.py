@@ -13,7 +13,7 @@ _BOTH = 'exactly one policy can be specified, cannot specify "validValues" and "
 
 
 def capacity_errors(capacity: Object, path: Path, *, shared: bool) -> list[FieldError]:
-    """``shared``: several claims can have the device."""
+    """Validates a capacity's ``requestPolicy``. ``shared`` says whether several claims can use the device at once."""
     policy, place = capacity.get("requestPolicy"), path.child("requestPolicy")
     if policy is None:
         return []

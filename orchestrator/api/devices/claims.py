@@ -117,7 +117,7 @@ def _alternative(request: Object, path: Path) -> list[FieldError]:
 
 
 def _wanted(request: Object, path: Path) -> list[FieldError]:
-    """The errors in what is asked for, without the name of the request."""
+    """The errors in a device request's fields, except in its name."""
     place, chosen = path.child("deviceClassName"), request.get("deviceClassName")
     errors = named(chosen, place, dns_subdomain) if chosen else [required(place)]
     errors.extend(listed(request.get("selectors"), MAX_LIST, path.child("selectors"), selector_errors))

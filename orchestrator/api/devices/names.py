@@ -20,7 +20,7 @@ def named(name: str, path: Path, rule: NameRule) -> list[FieldError]:
 
 
 def device_name(name: str, path: Path) -> list[FieldError]:
-    """The rule for devices, requests and counters."""
+    """Validates the name of a device, request or counter, which must be a DNS label."""
     return named(name, path, dns_label)
 
 

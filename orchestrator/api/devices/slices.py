@@ -92,7 +92,7 @@ def _pool_errors(pool: Object, path: Path) -> list[FieldError]:
 
 
 def _place_errors(holder: Object, path: Path) -> list[FieldError]:
-    """The errors in where the devices can be used, for a whole slice or one device."""
+    """The errors in the fields that say on which nodes a whole slice, or one device, can be used."""
     errors: list[FieldError] = []
     node, selector, whole = holder.get("nodeName"), holder.get("nodeSelector"), path is _SPEC
     if node:

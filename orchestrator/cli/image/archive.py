@@ -36,7 +36,10 @@ class Files(Protocol):
 
 @contextmanager
 def prepared(path: Path, title: str, name: str, architecture: str) -> Iterator[Path]:
-    """An archive that every runtime understands. ``name`` is for an image that has none; ``title`` is for errors."""
+    """Yields the path of an archive that every runtime can load.
+
+    ``name`` is given to an image without a name. ``title`` names the input in error messages.
+    """
     if path.is_dir():
         with _converted(Folder(path), title, name, architecture) as made:
             assert made is not None, "a directory has to be packed"

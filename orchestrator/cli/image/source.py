@@ -34,7 +34,7 @@ def engine_of(word: str) -> str:
 
 @contextmanager
 def opened(word: str, *, exported: bool) -> Iterator[Path]:
-    """An archive or a directory. ``exported``: it is made by the Docker engine."""
+    """Yields the path of the image's archive or directory. ``exported``: export it from the Docker engine first."""
     if word != STDIN and not exported:
         yield Path(word)
         return

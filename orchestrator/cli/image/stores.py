@@ -19,7 +19,7 @@ REGISTRIES = ("docker.io/library/", "docker.io/")
 
 
 class Store:
-    """Some nodes with the same images. ``id`` is empty if they store none; ``note`` explains that."""
+    """A group of nodes that share their images. ``id`` is empty if they store no images; ``note`` then says why."""
 
     def __init__(self, connection: Connection, architecture: str, found: Images) -> None:
         self.id = found.store

@@ -241,7 +241,8 @@ class NamedHttpsConnection(http.client.HTTPSConnection):
 
 def tls(access: Access) -> ssl.SSLContext:
     context = ssl.create_default_context(cadata=access.authority.decode() if access.authority else None)
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 sets it: many clusters' certificates would fail
+    # Python 3.13 sets this flag, which rejects the certificates of many clusters.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if access.insecure:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE

@@ -24,7 +24,10 @@ AGGREGATED = (
 
 
 class Discovery:
-    """``now``: Unix time at the start of the run. ``folder``: the cache, with one file per server."""
+    """The resources that a server serves, cached in ``folder`` with one file per server.
+
+    ``now`` is the Unix time at the start of the command.
+    """
 
     def __init__(self, connection: Connection, folder: Path, now: float) -> None:
         self._connection = connection

@@ -8,7 +8,7 @@ import re
 from orchestrator.apimachinery.spans import UNITS, seconds_of
 
 MOMENTS = "a revision, 10m, 14:05 or 2026-12-20T14:05:00Z"
-"""What ``--at`` takes (``moments``)."""
+"""Examples of the values that ``--at`` accepts. The module ``moments`` parses them."""
 
 
 def seconds(text: str) -> float:

@@ -37,7 +37,7 @@ def read(paths: Sequence[str], *, recursive: bool = False) -> list[Manifest]:
 
 
 def texts(path: str, recursive: bool) -> Iterator[tuple[str, bytes]]:
-    """Where each text is from, and its bytes: the YAML parser finds out whether they are UTF-8 or UTF-16."""
+    """The origin and the raw bytes of each manifest. The YAML parser detects UTF-8 or UTF-16."""
     if path == "-":
         yield "standard input", sys.stdin.buffer.read()
         return

@@ -86,7 +86,7 @@ def ask(options: argparse.Namespace, path: str, body: dict[str, Any] | None = No
             answer = gateway.ask(argparse.Namespace(endpoint=None, data_dir=Path(directory)), path, body)
             if answer.get("members") and not any(member.get("leader") for member in answer["members"]):
                 failed = CommandError(f"podium store: {directory} knows no leader")
-                continue  # partitioned, or removed from the group
+                continue  # This member is partitioned, or was removed from the group.
             return answer
         except CommandError as error:
             failed = error

@@ -12,7 +12,7 @@ from orchestrator.cli.terminal import CommandError
 
 PATH = "/podium/v1/advance"
 STEP_SECONDS = 3600.0
-"""Longer spans are several requests, so that each is answered in time, on a busy machine too."""
+"""The most virtual time that one request advances, so that even a busy machine answers it in time."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:

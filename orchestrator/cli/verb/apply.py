@@ -104,7 +104,7 @@ def outcome(code: int, before: str | None, after: str | None, *, dry: bool) -> s
 
 
 def explained(error: CommandError) -> str:
-    """The error message; for a field conflict with the option that overrides it."""
+    """The error's message. For a field conflict it adds a hint at ``--force-conflicts``."""
     if isinstance(error, ApiError) and error.reason == "Conflict" and "conflict" in str(error):
         return f"{error}; --force-conflicts takes the fields over"
     return str(error)

@@ -33,7 +33,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 def run(options: argparse.Namespace) -> int:
     with Session.begin(options) as session:
         resource, name = words.one(session, options.what)
-        session.get(resource, name)  # an error if it does not exist
+        session.get(resource, name)  # raises if the workload does not exist
         return create_objects.make(session, [autoscaler(resource, name, options)], options, done="autoscaled")
 
 

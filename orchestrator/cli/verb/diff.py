@@ -18,7 +18,7 @@ Object = dict[str, Any]
 Found = dict[str, Object]
 """Objects by the title that is printed: ``shop deployment.apps/web``, with the namespace only for all namespaces."""
 MAX_LINES = 20
-"""Fields that are printed of one object."""
+"""The maximum number of fields that are printed for one object."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:

@@ -78,7 +78,7 @@ def plan(node: str, pods: Sequence[Object], options: argparse.Namespace) -> list
 
 
 def obstacle(pod: Object, options: argparse.Namespace) -> str:
-    """ "" to evict the pod, "leave" to skip it, else the reason that prevents it and the flag that allows it."""
+    """Decides about a pod: "" to evict it, "leave" to skip it, else why it blocks the drain and the overriding flag."""
     metadata = pod["metadata"]
     owner = next((owner for owner in metadata.get("ownerReferences") or () if owner.get("controller")), None)
     finished = (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")

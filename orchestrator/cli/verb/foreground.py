@@ -35,7 +35,7 @@ def accompany(session: Session, pod: Object, *, stdin: bool, tty: bool, seconds:
             converse(session, pod, "attach", [("container", _container(pod))], stdin=stdin, tty=tty)
         except ApiError:
             raise
-        except CommandError:  # the program has ended since
+        except CommandError:  # The program ended before the attach, so print the rest of its log.
             copy_log(session, pod, follow=True, skip=printed)
     if pod["spec"]["restartPolicy"] != "Never":
         return 0
@@ -48,7 +48,7 @@ def remove(session: Session, pod: Object) -> None:
 
 
 def began(pod: Object) -> bool:
-    """Whether the program was started, and may have ended."""
+    """Whether the pod's program has started, even if it has already ended."""
     states = [one.get("state") or {} for one in pod["status"].get("containerStatuses") or ()]
     return pod["status"].get("phase") in ENDED or any("running" in one or "terminated" in one for one in states)
 

@@ -21,7 +21,7 @@ from orchestrator.cli.terminal import CommandError
 Object = dict[str, Any]
 PATH = "/podium/v1/history"
 MAX_LINES = 10
-"""Fields that are printed of one change."""
+"""The maximum number of fields that are printed for one change."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:

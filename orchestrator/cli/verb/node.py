@@ -71,7 +71,7 @@ def free_names(prefix: str, taken: set[str], count: int) -> Iterator[str]:
 
 
 def copy(like: Object, name: str) -> Object:
-    """A new Node with the machine, labels and taints of ``like``."""
+    """A new Node with the resources, labels and taints of the Node ``like``."""
     metadata = {key: value for key, value in (like.get("metadata") or {}).items() if key not in OF_SERVER}
     if HOSTNAME in (metadata.get("labels") or {}):
         metadata["labels"] = {**metadata["labels"], HOSTNAME: name}

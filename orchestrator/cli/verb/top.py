@@ -50,7 +50,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def live(options: argparse.Namespace) -> int:
-    """All namespaces, unless one is chosen."""
+    """Run the live view, for all namespaces unless the user chose one."""
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise CommandError("the live view needs a terminal; podium top pods prints usage once", code=2)
     from orchestrator.cli.live import app

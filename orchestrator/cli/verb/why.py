@@ -21,7 +21,7 @@ HISTORY = "/podium/v1/history"
 CHAIN = "/podium/v1/chain"
 NO_CHAIN: dict[str, Any] = {"steps": [], "placement": None}
 LOG_LINES, LOG_BYTES = 30, 16_384
-"""The end of a log in which the cause of a crash is looked for."""
+"""How much of a log's tail is searched for the cause of a crash."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -52,7 +52,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def _chain(session: Session, path: str) -> dict[str, Any]:
-    """Other servers than Podium record no causes."""
+    """Fetch the chain of causes of an object; ``NO_CHAIN`` if access is denied or the server is not Podium."""
     try:
         found: dict[str, Any] = session.connection.get(CHAIN, {"path": path})
     except ApiError as error:
@@ -63,7 +63,7 @@ def _chain(session: Session, path: str) -> dict[str, Any]:
 
 
 def _read(session: Session, wanted: Wanted) -> Any:
-    """What was asked for; nothing where the user may not read, or where the server does not have it."""
+    """Perform one read of a diagnosis. The result is empty if access is denied or the server lacks the data."""
     try:
         match wanted:
             case Read():

@@ -1,4 +1,4 @@
-"""What a relay asks for: a server with its arguments, its port, and where its output goes."""
+"""The request of a relay, the stub process that envtest starts: the server's arguments, port and output streams."""
 
 from __future__ import annotations
 
@@ -11,9 +11,10 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Asked:
-    """``link`` is the connection to the relay, ``listener`` the port or socket that it has taken.
+    """A relay's request for a server.
 
-    ``output`` are its standard output and standard error, ``folder`` is its working directory.
+    ``link`` is the connection to the relay, and ``listener`` is the socket that the relay has bound. ``output`` holds
+    the relay's standard output and standard error, and ``folder`` is its working directory.
     """
 
     link: socket.socket

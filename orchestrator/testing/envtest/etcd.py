@@ -17,7 +17,7 @@ from orchestrator.testing.envtest.plane import Plane
 
 
 def run(asked: Asked, line: socket.socket) -> None:
-    """Serve until the etcd's relay is told to stop, or the socket ``line`` is closed."""
+    """Serve until the socket ``line`` closes, or the stub process that envtest started as etcd is told to stop."""
     os.dup2(asked.output[0], sys.stdout.fileno())
     os.dup2(asked.output[1], sys.stderr.fileno())
     with asyncio.Runner(loop_factory=new_loop) as runner:
@@ -42,7 +42,7 @@ async def _serve(asked: Asked, line: socket.socket) -> None:
     planes = asyncio.create_task(_serve_planes(asked.listener), name="API servers")
     await asyncio.wait([ended, planes], return_when=asyncio.FIRST_COMPLETED)
     if planes.done():
-        planes.result()  # raises what has gone wrong: this process ends, and so do its relays
+        planes.result()  # Re-raise the task's error, which ends this process and its relays.
     planes.cancel()
     await asyncio.wait([planes])
 
@@ -61,7 +61,7 @@ async def _serve_planes(listener: socket.socket) -> None:
 
 
 async def _serve_plane(asked: Asked, memory: MemoryLog) -> int:
-    """Returns the exit code."""
+    """Run one API server, and return the exit code for its relay."""
     try:
         flags = read(parse(asked.arguments), Path(asked.folder))
         for name in flags.ignored:

@@ -22,7 +22,8 @@ from orchestrator.testing.envtest.relay import NURSERY
 
 @contextmanager
 def nursery(folder: Path) -> Iterator[None]:
-    """Start servers for relays until the context ends. ``folder`` has the sockets. Call it before any thread runs."""
+    """Until the context ends, start a server for each relay: a stub process that envtest runs as etcd. ``folder`` has
+    the sockets. Call it before any thread runs."""
     ours, line = socket.socketpair()
     child = os.fork()
     if not child:
@@ -39,8 +40,9 @@ def nursery(folder: Path) -> Iterator[None]:
 
 
 def _live(folder: Path, line: socket.socket) -> None:
-    """Fork a server for each relay that connects, until the socket ``line`` closes because the parent has ended."""
-    os.setpgid(0, 0)  # a Ctrl-C in the terminal is for the command
+    """Fork a server for each relay (envtest's stub process) that connects, until the parent's end of ``line``
+    closes."""
+    os.setpgid(0, 0)  # In its own process group, this process does not get the Ctrl-C meant for the command.
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_DFL)
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # children leave no zombies
@@ -64,12 +66,12 @@ def _live(folder: Path, line: socket.socket) -> None:
 def _prepare() -> None:
     from orchestrator.testing.companion import log_errors_only
 
-    log_errors_only()  # first, because it keeps structlog from importing rich
+    log_errors_only()  # Call this before other imports: it keeps structlog from importing rich.
     from orchestrator.testing.envtest.etcd import rehearse
 
     rehearse()
     gc.collect()
-    gc.freeze()  # the collector would write to the pages that the children share
+    gc.freeze()  # Otherwise the garbage collector would write to the pages that the forked children share.
 
 
 def _serve(link: socket.socket, line: socket.socket) -> None:

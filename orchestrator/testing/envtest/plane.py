@@ -52,7 +52,10 @@ def _deletes_pods(operation: Operation, resource: Resource, subresource: str) ->
 
 
 class Plane(Cluster):
-    """Without ``flags`` it opens no port. A later ``Plane`` with the same ``memory`` finds all objects again."""
+    """The API server for envtest. Without ``flags`` it opens no port.
+
+    A later ``Plane`` with the same ``memory`` finds all objects again.
+    """
 
     plugins = (Plugin("PodRemoval", _wait_for_watchers, _deletes_pods, outside=True, concerns=_is_removed_next),)
 

@@ -122,7 +122,7 @@ def main(program: str, folder: str, arguments: list[str]) -> int:
     except (OSError, ValueError) as error:
         print(f"{program}: {error}", file=sys.stderr)
         return 1
-    code = link.recv(1)  # until the server has ended
+    code = link.recv(1)  # This blocks until the server ends and sends its exit code.
     return code[0] if code else 1
 
 

@@ -24,11 +24,15 @@ SECRET = Secret(b"the members of a swarm's cluster")
 TICK_SECONDS = 0.2
 """Length of a Raft tick. It is longer than in production, so that simulations have fewer events."""
 SEEDS = 8
-"""Distance between the seeds of two members, and of two starts of a member."""
+"""The base in which a scenario's seed, a member's number and its start count are combined into one seed."""
 
 
 class SwarmCluster:
-    """``members`` are the running control planes by number; a single one is 0. The user calls ``contact``."""
+    """The control planes of a scenario.
+
+    ``members`` holds the running ones by number; a lone control plane has the number 0. The simulated user sends its
+    requests to the member ``contact``.
+    """
 
     def __init__(self, scenario: Scenario, tap: Tap | None = None) -> None:
         self._scenario = scenario

@@ -74,8 +74,9 @@ def _nodes(nodes: Sequence[Object], expected: int) -> Iterator[str]:
 
 
 def _job(one: Workload, objects: Sequence[Object], *, late: bool) -> Iterator[str]:
-    """``late``: writes were applied after their caller had given up. A pod that was created that way runs in addition
-    to its replacement, so more pods may succeed than requested, as in Kubernetes."""
+    """Checks that a Job has completed. ``late`` means that writes were applied after their caller had given up. A pod
+    that was created that way runs in addition to its replacement, so more pods may succeed than requested, as in
+    Kubernetes."""
     obj = next((held for held in objects if held["metadata"]["name"] == one.name), None)
     if obj is None:
         yield f"{one.kind} {one.name} is not there"

@@ -17,10 +17,10 @@ from orchestrator.testing.swarm.simulation import Result, simulate
 
 PROGRESS_SECONDS = 30.0
 CHUNK_SEEDS = 4
-"""Seeds that a process gets at a time."""
+"""The number of seeds that a worker process gets at a time."""
 COLLECT_SEEDS = 8
-"""Seeds between two garbage collections. The objects of a stopped cluster take a few megabytes; collecting while a
-cluster runs would take a fifth of the time."""
+"""The number of seeds between two garbage collections. The objects of a stopped cluster take a few megabytes;
+collecting while a cluster runs would take a fifth of the time."""
 
 
 class Tally:

@@ -15,7 +15,7 @@ from orchestrator.testing.swarm.log import Change, cause_of
 ENDED = ("Succeeded", "Failed")
 WITNESSED = ("endpointslices", "replicasets", "resourcequotas", "statefulsets", "jobs", "daemonsets", "nodes", "leases")
 LAG_SECONDS = 120.0
-"""How old the state may be on which a controller acts, with all faults at the same time."""
+"""The maximum age of the cached state on which a controller acts, if all faults occur at the same time."""
 
 Observer = Callable[[Sequence[Change]], Iterator[str]]
 
@@ -341,7 +341,7 @@ OBSERVERS: tuple[Observer, ...] = (
     collected_rightly,
 )
 BOUNDED: tuple[Callable[[Sequence[Change], float], Iterator[str]], ...] = (foreground_waited, ordinals_settled)
-"""Observers that get the age of the state on which controllers may act."""
+"""Observers with a second argument: the maximum age in seconds of the state on which controllers may act."""
 
 
 def witnessed(changes: Sequence[Change]) -> Counter[str]:

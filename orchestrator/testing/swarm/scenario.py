@@ -28,7 +28,7 @@ from orchestrator.embedding.plan import KillOne
 CHAOS_SECONDS = 60.0
 """Virtual time in which steps happen; all faults end after it."""
 SIEGE_SECONDS = 420.0
-"""Duration of a scenario whose faults last: the pods of a silent node are evicted after 340 s."""
+"""The duration of a scenario with long-lasting faults: the pods of a silent node are evicted after 340 s."""
 SIEGE_SHARE = 0.12
 HEALS = 2
 """The weight of ``Heal`` among the drawn steps. Long scenarios never draw it."""
@@ -289,7 +289,7 @@ def _fault(kind: type, source: random.Random, node: str, nodes: list[str], share
 
 
 def max_lag(scenario: Scenario) -> float:
-    """How old the state may be on which a controller acts, given the faults of this scenario."""
+    """The maximum age of the cached state on which a controller acts, given the faults of this scenario."""
     acts = [step.act for step in scenario.steps]
     if scenario.members > 1 or any(isinstance(act, CutWatches) and act.silent for act in acts):
         return 180.0

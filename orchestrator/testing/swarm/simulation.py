@@ -23,7 +23,7 @@ CONVERGENCE_SECONDS = 1_800.0
 """Virtual time after the last fault. The back-off of image pulls is 5 minutes, eviction takes as long, and a ReplicaSet
 with an exhausted quota retries every 1,000 s, as in Kubernetes."""
 NOTICED_SECONDS = 60.0
-"""After this time all late faults are detected; a silent node takes 40 s."""
+"""The time within which the cluster detects even the last faults. Detecting a silent node takes 40 s."""
 SILENCE_NOTICED_SECONDS = SILENCE_SECONDS + 15.0
 """Replaces ``NOTICED_SECONDS`` if a watch was silenced: its informer detects that only after ``SILENCE_SECONDS``."""
 LOOK_SECONDS = 5.0
@@ -33,7 +33,7 @@ HEARTBEATS = ("core/nodes/", "core/events/", "apps/deployments/crowded/")
 """Keys that change in an idle cluster: nodes report every 5 minutes, events are counted and expire, and a Deployment
 that makes no progress says so after 10 minutes."""
 WATCH_SECONDS = 0.25
-"""Between two checks for duplicates."""
+"""The interval between two checks for duplicates."""
 MAX_TURNS = 200_000
 """Iterations of the loop at one instant, far above any burst. More mean an endless loop of messages."""
 MAX_SHOWN = 5
@@ -126,7 +126,7 @@ async def _converge(cluster: SwarmCluster, scenario: Scenario, runner: ScenarioR
         if clock.monotonic() >= end:
             return [f"not converged {CONVERGENCE_SECONDS:g} s after the faults: {problems[0]}"]
         await clock.sleep(LOOK_SECONDS)
-    await clock.sleep(LOOK_SECONDS)  # until the consequences are written: updates of endpoints are rate-limited
+    await clock.sleep(LOOK_SECONDS)  # Wait for the follow-up writes: updates of endpoints are rate-limited.
     before = await cluster.contact.written()
     await clock.sleep(QUIET_SECONDS)
     after = await cluster.contact.written()

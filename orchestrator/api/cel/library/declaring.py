@@ -11,7 +11,7 @@ from orchestrator.api.cel.types import Type, parse_type
 
 
 class Overload(msgspec.Struct, frozen=True, eq=False):
-    """A function for parameters of certain types. ``id`` is Kubernetes' name for it, by which its cost is found.
+    """A function for parameters of certain types. ``id`` is Kubernetes' name for it, under which its cost is looked up.
 
     The first parameter of a ``member`` is the value before the dot.
     """
@@ -27,7 +27,7 @@ class Overload(msgspec.Struct, frozen=True, eq=False):
 
 
 def function(name: str, id: str, signature: str, work: Callable[..., Any], *, member: bool = False) -> Overload:
-    """``signature``: the types of the parameters, and the one of the result after an arrow."""
+    """Declares an overload. ``signature`` lists the parameter types, an arrow, and the result type."""
     given, _, result = signature.rpartition("->")
     parameters = tuple(map(parse_type, given.split()))
     made = parse_type(result.strip())

@@ -25,7 +25,7 @@ class Format(msgspec.Struct, frozen=True, eq=False):
     name: str
     faults: Check
     pattern_length: int
-    """The length of a regular expression that would check the same, by which the cost is counted."""
+    """The length of an equivalent regular expression. The cost of a validation is computed from this length."""
 
 
 TYPES[Format] = FORMAT
@@ -34,7 +34,7 @@ _uuid = re.compile(r"(?i)[0-9a-f]{8}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-
 
 
 def _prefix(check: Check) -> Check:
-    """The text may end with a dash, because a generated suffix follows."""
+    """Wraps ``check`` for name prefixes, which may end with a dash because a generated suffix follows."""
     return lambda text: check(text[:-1] + "a" if text.endswith("-") else text)
 
 

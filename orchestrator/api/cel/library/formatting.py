@@ -31,7 +31,7 @@ ACCEPTED = {
     "X": (*_INTEGERS, "string", "bytes"),
     "s": (*_TO_TEXT, "null", "list", "map", "type"),
 }
-"""Kinds of types by the letter of a clause."""
+"""For each conversion letter of a format string, such as ``s`` in ``%s``: the kinds of types that it accepts."""
 _WHAT = {
     "d": "decimal clause can only be used on integers",
     "f": "fixed-point clause can only be used on doubles",
@@ -102,7 +102,7 @@ def _double(letter: str, precision: int, value: Any) -> str:
 
 
 def _shown(value: Any, *, quoted: bool = True) -> str:
-    """``quoted``: as it is written within a list or a map."""
+    """Formats a value as text. ``quoted`` selects the form that it has inside a list or a map."""
     kind = runtime_type(value).kind
     if kind == "null":
         return "null"

@@ -59,7 +59,8 @@ def matcher(pattern: str) -> Callable[[str], bool]:
         return lambda text: search(text) is not None
     options = re2.Options()
     options.log_errors = False
-    alone = re2.Set.SearchSet(options)  # It finds no positions, which take most of the time of ``search``.
+    # A set does not compute match positions, which take most of the time of ``search``.
+    alone = re2.Set.SearchSet(options)
     alone.Add(pattern)
     alone.Compile()
     find = alone.Match
