@@ -10,7 +10,7 @@ from orchestrator.dns.answer import answer
 from orchestrator.dns.zone import Zone
 
 MAX_ALIASES = 8
-"""Length of a chain that is followed. A longer one is probably a circle."""
+"""The maximum length of a CNAME chain that is followed. A longer chain is probably a loop."""
 
 Ask = Callable[[bytes], Awaitable[bytes | None]]
 
@@ -23,7 +23,7 @@ def open_alias(reply: DNSRecord) -> str:
 
 
 async def complete(reply: DNSRecord, zone: Zone, domain: str, ask: Ask) -> None:
-    """Add the records of the alias, from the cluster's ``zone`` or from ``ask``."""
+    """Follow the reply's CNAME chain and add each target's records, from the cluster's ``zone`` or from ``ask``."""
     for _ in range(MAX_ALIASES):
         name = open_alias(reply)
         if not name:

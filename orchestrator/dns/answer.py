@@ -24,7 +24,7 @@ class Unknown(Exception):
 
 
 def answer(query: DNSRecord, zone: Zone, domain: str) -> DNSRecord | None:
-    """The reply; None if the name is outside the cluster and must be forwarded."""
+    """The reply to a query; None if the name is outside the cluster and must be forwarded."""
     question = query.q
     name = str(question.qname).rstrip(".").lower()
     reply = query.reply(ra=1, aa=1)
@@ -144,7 +144,7 @@ def _srv(
         return [_record(name, SRV(0, 100, port.number, target)) for port in service.ports if chosen(port)]
     places = (
         (port.number, f"{endpoint.label}.{target}") for endpoint in endpoints for port in endpoint.ports if chosen(port)
-    )  # a pod with a host name has the same one for both of its addresses
+    )  # A dual-stack pod with a host name yields the same target twice, so duplicates are removed below.
     return [_record(name, SRV(0, 100, number, place)) for number, place in dict.fromkeys(places)]
 
 
@@ -163,7 +163,7 @@ def _reverse(name: str, zone: Zone, domain: str) -> Records | None:
 
 
 def _of_digits(text: str) -> str:
-    """The IPv6 address with these 32 hexadecimal digits; "" if they are not that."""
+    """The IPv6 address with these 32 hexadecimal digits; "" if the digits are not valid."""
     try:
         return str(ipaddress.IPv6Address(bytes.fromhex(text)))
     except ValueError:

@@ -52,7 +52,7 @@ class Listen(Tell):
 
 
 class Reopen(Tell):
-    """The network container has started: the sockets in an earlier one are useless."""
+    """The network container has started: open new sockets, because those in the previous container receive nothing."""
 
 
 class DnsServer(Actor):
@@ -176,7 +176,10 @@ class DnsServer(Actor):
         return reply
 
     async def forwarded(self, query: DNSRecord, data: bytes, *, whole: bool) -> bytes:
-        """The reply of another name server. ``whole``: the client takes one of any size."""
+        """Forward a query and return the upstream reply, or SERVFAIL.
+
+        ``whole``: the client accepts a reply of any size.
+        """
         self._forwarded += 1
         reply = await self._upstream.ask(data, whole=whole)
         if reply is not None:

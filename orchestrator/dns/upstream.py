@@ -26,7 +26,7 @@ class Upstream:
     async def ask(self, query: bytes, *, whole: bool = False) -> bytes | None:
         """The first reply, asking the name servers in order; None if there is none.
 
-        ``whole``: ask again over TCP if the reply is truncated. Without it the client does so itself.
+        ``whole``: ask again over TCP if the reply is truncated. Without ``whole``, the client retries over TCP itself.
         """
         if self._in_flight >= MAX_IN_FLIGHT:
             return None

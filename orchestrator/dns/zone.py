@@ -19,7 +19,7 @@ class Port(msgspec.Struct, frozen=True):
 
 
 class Service(msgspec.Struct, frozen=True):
-    """The fields of a Service that DNS needs. ``addresses`` is empty for a headless one."""
+    """The fields of a Service that DNS needs. ``addresses`` is empty for a headless Service."""
 
     namespace: str
     name: str

@@ -14,7 +14,7 @@ CODES = {400: INTERNAL, 401: 16, 403: 7, 404: 12, 429: 14, 502: 14, 503: 14, 504
 
 
 def is_grpc(headers: Mapping[str, str]) -> bool:
-    """Whether a request needs HTTP/2 up to its server. gRPC-Web does not."""
+    """Whether a request is gRPC, which needs HTTP/2 all the way to the backend. gRPC-Web does not count."""
     kind = headers.get("Content-Type", "")
     return kind.startswith(CONTENT_TYPE) and kind[len(CONTENT_TYPE) :][:1] in ("", "+", ";")
 

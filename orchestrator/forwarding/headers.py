@@ -43,5 +43,5 @@ def end_to_end(headers: CIMultiDictProxy[str]) -> CIMultiDict[str]:
 
 
 def forwarded_for(headers: CIMultiDict[str], client: str) -> str:
-    """The value of ``X-Forwarded-For`` with ``client`` added; takes the old one out of ``headers``."""
+    """The value of ``X-Forwarded-For`` with ``client`` added; removes the old value from ``headers``."""
     return ", ".join([*headers.popall("X-Forwarded-For", []), client])

@@ -1,4 +1,4 @@
-"""What requests and responses have in common on their way through a proxy."""
+"""Helpers that the HTTP proxies share for forwarding requests and responses."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ Handle = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 
 
 def ignoring_departures(handle: Handle) -> Handle:
-    """``handle`` for servers of aiohttp, which log an error when a client disconnects before the response ends."""
+    """Wrap ``handle`` so that aiohttp logs no error when a client disconnects before the response ends."""
 
     async def served(request: web.BaseRequest) -> web.StreamResponse:
         try:
@@ -46,7 +46,7 @@ def make_session(connect_seconds: float, **pool: Any) -> aiohttp.ClientSession:
 
 
 async def invite_body(request: web.BaseRequest) -> None:
-    """Let a client that waits for permission send the body of its request."""
+    """Send ``100 Continue`` if the client waits for it before sending the request body."""
     if request.headers.get("Expect", "").lower() == "100-continue" and request.transport is not None:
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
 

@@ -15,9 +15,9 @@ if TYPE_CHECKING:
     from orchestrator.forwarding.http2.server import ServerConnection
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-"""How a connection begins that speaks HTTP/2 without TLS (RFC 9113, section 3.4)."""
+"""The first bytes of a connection that speaks HTTP/2 without TLS (RFC 9113, section 3.4)."""
 PROTOCOLS = ["h2", "http/1.1"]
-"""For ``set_alpn_protocols`` of TLS contexts."""
+"""The ALPN protocol names, for ``SSLContext.set_alpn_protocols``."""
 
 
 class Server(web.Server):
@@ -41,7 +41,7 @@ class Server(web.Server):
         return ServerConnection(self._handle, self._http2)
 
     def renew(self, contexts: Collection[ssl.SSLContext]) -> None:
-        """Ask the HTTP/2 clients that have seen a certificate of another TLS context to connect again."""
+        """Ask HTTP/2 clients to reconnect if the TLS context of their connection is no longer in ``contexts``."""
         for one in self._http2:
             held = one.transport.get_extra_info("ssl_object")
             if held is not None and held.context not in contexts:
@@ -59,7 +59,7 @@ class Server(web.Server):
 
 
 class Door(asyncio.Protocol):
-    """Finds out what a new connection speaks, and leaves it to the right protocol."""
+    """Detects whether a new connection speaks HTTP/1.1 or HTTP/2, and hands it to the matching asyncio protocol."""
 
     def __init__(self, server: Server, silent: set[Door]) -> None:
         self._server = server

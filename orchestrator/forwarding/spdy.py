@@ -116,7 +116,7 @@ class Connection:
         if kind == RST_STREAM:
             return StreamReset(int.from_bytes(payload[:4], "big") & 0x7FFFFFFF)
         if kind in (HEADERS, SYN_REPLY):
-            self._headers(payload[4:])  # All headers of a direction share one compression.
+            self._headers(payload[4:])  # All header blocks in one direction share one zlib stream.
             return None
         if kind == PING:
             return Pinged(frame)

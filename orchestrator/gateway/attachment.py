@@ -1,4 +1,4 @@
-"""Which HTTPRoutes attach to which listeners of a Gateway, and whether what they name exists. Pure."""
+"""Which HTTPRoutes attach to which listeners of a Gateway, and whether their backends exist. Pure."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def attach(route: Object, parent: Object, gateway: Object, listeners: Sequence[L
 
 
 def _common(listener: str, stated: Sequence[str]) -> Iterator[str]:
-    """The hostnames that a listener's and a route's have in common."""
+    """The intersection of a listener's hostname with the hostnames that a route states."""
     for name in stated:
         if covers(listener, name):
             yield name
@@ -76,7 +76,7 @@ def _filters(route: Object) -> Iterator[str]:
 
 
 def unresolved(route: Object, facts: Facts) -> Fault | None:
-    """The first backend that cannot be used, those of mirrors included."""
+    """The error of the route's first unusable backend, including mirror backends; None if all are usable."""
     namespace = route["metadata"]["namespace"]
     for rule in route["spec"].get("rules") or ():
         for backend in (*(rule.get("backendRefs") or ()), *mirrored(rule.get("filters") or ())):

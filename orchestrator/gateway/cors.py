@@ -1,4 +1,4 @@
-"""The filter CORS of HTTPRoutes: which pages of other sites may use the answers. Pure."""
+"""The CORS filter of HTTPRoutes, which decides which origins may read the responses. Pure."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from orchestrator.apimachinery.encoded import Object
 
 ANY = "*"
 MAX_AGE_SECONDS = 5
-"""How long a browser keeps an answer if the route does not say it."""
+"""How long a browser may cache a preflight response, unless the route sets another time."""
 
 
 def cors_of(filters: Iterable[Object]) -> Object | None:
@@ -52,7 +52,10 @@ def _named(allowed: Sequence[str] | None, asked: str) -> str:
 
 
 def _allows(pattern: str, origin: str) -> bool:
-    """``*`` stands for any origin, or for one or more labels of a host."""
+    """Whether an allowed origin matches the request's origin.
+
+    ``*`` matches any origin, or one or more labels of a host.
+    """
     if pattern == ANY:
         return bool(origin)
     return re.fullmatch(re.escape(pattern.lower()).replace(r"\*", "[^/:]+"), origin.lower()) is not None

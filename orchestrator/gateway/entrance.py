@@ -26,7 +26,7 @@ from orchestrator.proxy.portals import SERVICE_LABEL, Endpoint
 Handle = Callable[[int, web.BaseRequest], Awaitable[web.StreamResponse]]
 """Serves a request that arrived at a port of the Gateway."""
 ChooseAtPort = Callable[[int, str], Sequence[Endpoint]]
-"""The endpoints for a connection to a port of the Gateway that asks for a host."""
+"""Returns the endpoints for a connection, given the Gateway's port and the host that the client asks for."""
 
 MAX_NAME = 63
 SUFFIX = "-podium"
@@ -46,7 +46,7 @@ class Opening(NamedTuple):
 
     @property
     def kind(self) -> tuple[bool, bool, bool]:
-        """A port of another kind needs another server."""
+        """The settings that a running server cannot change: if they differ, the port needs a new server."""
         return self.http, self.certificates is not None, self.named
 
 
@@ -58,7 +58,7 @@ class Port:
     ) -> None:
         self.kind = opening.kind
         self.local: tuple[int, ...] = ()
-        """Where it listens, at each address."""
+        """The local port on which the server listens, for each address."""
         self._certificates = Certificates(default()) if opening.certificates is not None else None
         tls = self._certificates.server if self._certificates is not None else None
         self._streams = None if opening.http else Streams(choose, named=opening.named, tls=tls)
@@ -105,7 +105,7 @@ class Entrance:
         return {number: port.local for number, port in self._open.items()}
 
     async def follow(self, wanted: Mapping[int, Opening]) -> None:
-        """Open and close servers."""
+        """Open, replace and close servers so that they match the ``wanted`` ports."""
         for number, port in list(self._open.items()):
             if number not in wanted or port.kind != wanted[number].kind:
                 del self._open[number]

@@ -1,4 +1,4 @@
-"""What listeners and routes depend on besides themselves. Pure."""
+"""The other objects that listeners and routes depend on, such as Services, Secrets and ReferenceGrants. Pure."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class Reference(NamedTuple):
 
 
 def reference(source: Object, namespace: str, kind: str) -> Reference:
-    """A reference in a spec, of ``kind`` in ``namespace`` unless it says otherwise."""
+    """Parse an object reference in a spec. ``kind`` and ``namespace`` are the defaults for omitted fields."""
     return Reference(
         source.get("group") or "", source.get("kind") or kind, source.get("namespace") or namespace, source["name"]
     )
@@ -58,4 +58,4 @@ class Facts(NamedTuple):
     labels: Callable[[str], Mapping[str, str]]
     """The labels of a namespace."""
     kinds: Collection[str] = ("HTTPRoute",)
-    """The kinds of routes that are defined."""
+    """The route kinds whose CRDs are installed."""

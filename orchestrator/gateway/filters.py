@@ -34,7 +34,7 @@ def redirect(filters: Iterable[Object], scheme: str, port: int, host: str, targe
 
 
 class Rewrite(NamedTuple):
-    """``target`` is the path with its query; ``host`` "" leaves the header as it is."""
+    """The result of rewriting a URL. ``target`` is the path with its query; an empty ``host`` keeps the Host header."""
 
     target: str
     host: str

@@ -18,7 +18,7 @@ TERMINATE, PASSTHROUGH = "Terminate", "Passthrough"
 
 
 class Fault(NamedTuple):
-    """Why a condition is not as it should be."""
+    """The reason and message of a status condition that reports a problem."""
 
     reason: str
     message: str
@@ -59,7 +59,7 @@ class Listener(NamedTuple):
 
     @property
     def hostname(self) -> str:
-        """In lower case; "" for every host."""
+        """The listener's hostname in lower case; "" matches every host."""
         return str(self.spec.get("hostname") or "").lower()
 
     @property

@@ -1,4 +1,4 @@
-"""The rule that serves a request, as Gateway API orders them. Pure."""
+"""Finds the route rule that serves a request, by the precedence that Gateway API defines. Pure."""
 
 from __future__ import annotations
 
@@ -37,11 +37,11 @@ class Rule(NamedTuple):
     shares: tuple[Share, ...]
     filters: Sequence[Object]
     seconds: float | None
-    """The time for a request; None: any."""
+    """The timeout of a request; None means no timeout."""
     mirrors: tuple[Mirror, ...] = ()
 
     def choose(self, point: float) -> Share | None:
-        """The backend at ``point``, from 0 up to 1, of the sum of all weights. None: there is none."""
+        """Choose a backend by weight, given a random ``point`` in [0, 1). Returns None if no backend has a weight."""
         place = point * sum(share.weight for share in self.shares)
         for share in self.shares:
             if place < share.weight:
@@ -193,7 +193,7 @@ def _text_test(texts: Callable[[Asked], Mapping[str, str]], wanted: Object) -> T
 def _pattern(text: str) -> Callable[[str], bool]:
     """Matches whole texts in linear time. An invalid expression matches nothing."""
     from orchestrator.api.cel.errors import EvaluationError
-    from orchestrator.api.cel.library.patterns import compiled  # few routes have expressions
+    from orchestrator.api.cel.library.patterns import compiled  # Imported late: few routes use regular expressions.
 
     try:
         expression = compiled(text)

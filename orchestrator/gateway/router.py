@@ -45,7 +45,7 @@ KINDS = ("gatewayclasses", "gateways", "httproutes", "referencegrants")
 OTHER_ROUTES = ("grpcroutes", "tcproutes", "tlsroutes")
 """Optional resources, which are served as soon as they are defined."""
 ALL = ("all",)
-"""The same key for every change, because all routes are computed together."""
+"""The single work queue key for every change, because all routes are computed together."""
 
 
 class GatewayRouter(Actor):
@@ -121,7 +121,7 @@ class GatewayRouter(Actor):
                 )
 
     async def _update(self) -> None:
-        """Follow the current objects: servers, tables, Services and status."""
+        """Update the servers, routing tables, Services and statuses to match the current objects."""
         await self._find_routes()
         now = self.context.clock.time()
         classes = [view for view in self._classes.list() if view.spec.get("controllerName") == CONTROLLER]
@@ -280,7 +280,7 @@ class GatewayRouter(Actor):
     # Connections and requests
 
     def _choose(self, key: str, port: int, host: str) -> Sequence[Endpoint]:
-        """The endpoints for a connection that is passed on as it is."""
+        """The endpoints to try, in order, for a connection of a TCPRoute or TLSRoute."""
         table = self._tables.get((key, port))
         entry = None if table is None else table.find(Asked(host, "/", "", {}, {}))
         share = None if entry is None else entry.rule.choose(self.context.random.random())
@@ -355,7 +355,7 @@ def _new_alone(old: View | None, new: View | None) -> Iterable[str]:
 
 
 def _reach_alone(old: View | None, new: View | None) -> Iterable[str]:
-    """Changes of the ports and addresses of a Service."""
+    """Triggers an update when a Service is created or deleted, or its ports or load balancer status change."""
     if old is None or new is None:
         return ALL
     same = old.spec.get("ports") == new.spec.get("ports")

@@ -50,7 +50,7 @@ FEATURES = (
 """What the conformance suite of Gateway API calls the supported parts, sorted."""
 
 Said = tuple[str, bool, str, str]
-"""Type, status, reason and message of a condition."""
+"""The type, status, reason and message of a condition."""
 
 
 def class_status(held: Object, generation: int, now: float) -> Object:
@@ -62,7 +62,7 @@ def class_status(held: Object, generation: int, now: float) -> Object:
 
 
 def gateway_fault(gateway: Object) -> Fault | None:
-    """Why no part of the Gateway is served."""
+    """The error that keeps the whole Gateway from being served, if there is one."""
     spec = gateway["spec"]
     if (spec.get("infrastructure") or {}).get("parametersRef"):
         return Fault("InvalidParameters", "parametersRef is not supported")
@@ -120,7 +120,7 @@ def _listener(one: Listener) -> Iterable[Said]:
 
 
 def route_status(route: Object, attached: Sequence[Attached], unresolved: Fault | None, now: float) -> Object:
-    """The parents that other controllers serve stay as they are."""
+    """The new status of a route. It keeps the ``parents`` entries of other controllers unchanged."""
     generation = route["metadata"]["generation"]
     held = (route.get("status") or {}).get("parents") or []
     parents = [one for one in held if one["controllerName"] != CONTROLLER]

@@ -1,4 +1,4 @@
-"""Connections that are passed on as they are: those of TCPRoutes and TLSRoutes."""
+"""Forwards the connections of TCPRoutes and TLSRoutes as plain byte streams."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from orchestrator.proxy.portals import Endpoint
 from orchestrator.proxy.tcp import CONNECT_SECONDS, copy_both, reset
 
 HELLO_SECONDS = 10.0
-"""How long a client may take to say which host it wants."""
+"""How long a client may take to send the TLS ClientHello that names its host."""
 MAX_HELLO_BYTES = 64 * 1024
 READ_BYTES = 16 * 1024
 MAX_TRIED = 3
 
 Choose = Callable[[str], Sequence[Endpoint]]
-"""The endpoints for a host, the first to try first. "" is a client that names none."""
+"""Returns the endpoints for a host, in the order to try them. The host is "" if the client names none."""
 
 
 class Streams:

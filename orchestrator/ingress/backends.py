@@ -56,7 +56,7 @@ class Backends:
 
 
 def in_family(families: Sequence[str], slices: Sequence[Object], port_name: str) -> tuple[Endpoint, ...]:
-    """The endpoints of the first IP family that has some: many programs listen at their IPv4 address alone."""
+    """The endpoints of the first IP family that has any, because many programs listen only on their IPv4 address."""
     for family in families:
         found = endpoints([one for one in slices if one.get("addressType") == family], port_name)
         if found:

@@ -13,11 +13,12 @@ from orchestrator.forwarding.server import PROTOCOLS
 
 
 def context_of(certificate: bytes, key: bytes) -> ssl.SSLContext:
-    """Raises ``ssl.SSLError`` for an invalid pair."""
+    """A server TLS context for a certificate and its key. Raises ``ssl.SSLError`` for an invalid pair."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.set_alpn_protocols(PROTOCOLS)
-    with tempfile.NamedTemporaryFile() as file:  # readable only by its owner; the ssl module reads files alone
+    # The ssl module loads keys only from files. Only its owner can read this file.
+    with tempfile.NamedTemporaryFile() as file:
         file.write(certificate + b"\n" + key)
         file.flush()
         context.load_cert_chain(file.name)
@@ -25,7 +26,7 @@ def context_of(certificate: bytes, key: bytes) -> ssl.SSLContext:
 
 
 def secret_context(secret: Object) -> ssl.SSLContext:
-    """Raises ``ValueError`` that says what is wrong with the Secret."""
+    """A server TLS context from a TLS Secret. Raises a ``ValueError`` that says what is wrong with the Secret."""
     data = secret.get("data") or {}
     try:
         certificate, key = (base64.b64decode(data[name]) for name in ("tls.crt", "tls.key"))
@@ -37,12 +38,12 @@ def secret_context(secret: Object) -> ssl.SSLContext:
 
 
 def note_host(connection: ssl.SSLObject, name: str | None) -> None:
-    """Remember the host that a client asks for: the ssl module tells it only while the connection begins."""
+    """Remember the SNI host name of a client: the ssl module reports it only during the handshake."""
     connection.asked_host = (name or "").lower()  # type: ignore[attr-defined]
 
 
 def asked_host(connection: ssl.SSLObject | None) -> str | None:
-    """What ``note_host`` has remembered."""
+    """The SNI host name that ``note_host`` stored for a connection."""
     return getattr(connection, "asked_host", None)
 
 

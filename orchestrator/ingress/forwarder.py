@@ -30,19 +30,19 @@ CONNECT_SECONDS = 5.0
 KEEP_SECONDS = 10.0
 """How long an idle connection to an endpoint is kept. Servers close theirs later, most after a minute or more."""
 MIRROR_SECONDS = 60.0
-"""How long a copy of a request may take."""
+"""The timeout of a mirrored request."""
 MAX_TRIED = 3
-"""Endpoints that are tried until one accepts the connection."""
+"""The maximum number of endpoints that are tried for one request."""
 REPEATABLE = frozenset(("GET", "HEAD", "OPTIONS"))
 SWITCHING_PROTOCOLS = 101
 
 
 class NotSent(Exception):
-    """The endpoint has not got the request, so another one can have it."""
+    """The endpoint has not received the request, so it is safe to try another endpoint."""
 
 
 class Changes(NamedTuple):
-    """What a rule changes on the way. ``target`` is the path with its query."""
+    """The changes that a routing rule makes while a request is forwarded. ``target`` is the path with its query."""
 
     target: str
     request: Callable[[CIMultiDict[str]], None]
@@ -51,19 +51,19 @@ class Changes(NamedTuple):
     seconds: float | None = None
     """How long the backend may take until its response begins."""
     mirrors: Sequence[Mirror] = ()
-    """What gets a copy of the request."""
+    """The backends that get a copy of the request."""
 
 
 Send = Callable[[Endpoint], Awaitable["aiohttp.ClientResponse | Response"]]
 
 
 def in_turn(endpoints: Sequence[Endpoint], begin: int) -> Iterator[Endpoint]:
-    """Each endpoint once; ``begin`` decides which one is first."""
+    """Yield each endpoint once, in round-robin order starting at the index ``begin``."""
     return (endpoints[(begin + offset) % len(endpoints)] for offset in range(len(endpoints)))
 
 
 class Forwarder:
-    """Create it on the event loop, and ``close`` it there."""
+    """Forwards requests to endpoints. Create and ``close`` it on the event loop."""
 
     def __init__(self, connect_seconds: float = CONNECT_SECONDS) -> None:
         """``connect_seconds``: after this time without a connection, the next endpoint is tried."""
@@ -119,7 +119,10 @@ class Forwarder:
     def _mirror(
         self, request: web.BaseRequest, target: str, headers: CIMultiDict[str], mirrors: Sequence[Mirror]
     ) -> AsyncIterator[bytes] | None:
-        """Send copies of the request. Returns its body, whose pieces the copies get as they pass."""
+        """Start sending the request to the mirrors.
+
+        Returns an iterator of the body that also feeds each chunk to them.
+        """
         copies = [Copy() for _ in mirrors if request.body_exists]
         for at, mirror in enumerate(mirrors):
             body = copies[at].body if copies else None
@@ -191,7 +194,7 @@ class Forwarder:
 
 
 async def _discard(send: Send, endpoint: Endpoint) -> None:
-    """Send a copy of a request. Nobody waits for its answer, or learns that there was none."""
+    """Send a mirrored request and discard its response or error."""
     try:
         async with asyncio.timeout(MIRROR_SECONDS), await send(endpoint) as response:
             async for _ in response.content.iter_any():

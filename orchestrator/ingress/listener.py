@@ -12,13 +12,13 @@ from orchestrator.forwarding.server import Server
 from orchestrator.proxy.listening import site
 
 HTTP_PORTS, HTTPS_PORTS = (80, 8080, 0), (443, 8443, 0)
-"""Tried in order. 0 takes a free port."""
+"""The ports to try, in order. 0 lets the kernel choose a free port."""
 STOP_SECONDS = 5.0
 """How long open requests may still run when the router stops."""
 
 
 async def open_site(runner: web.ServerRunner, address: str, port: int, tls: ssl.SSLContext | None) -> int:
-    """Have ``runner`` listen there too. Returns the port. Raises ``OSError`` if it is taken or not permitted."""
+    """Make ``runner`` listen at another address and return the port. Raises ``OSError`` if it is taken or forbidden."""
     await site(runner, address, port, tls).start()
     return int(runner.addresses[-1][1])
 
@@ -35,7 +35,7 @@ class Listener:
         self.https = 0
 
     async def open(self) -> None:
-        """Raises ``OSError`` if an address is not one of this machine."""
+        """Start listening for HTTP and HTTPS. Raises ``OSError`` if an address does not belong to this machine."""
         await self._runner.setup()
         self.http = await self._listen(HTTP_PORTS, None)
         self.https = await self._listen(HTTPS_PORTS, self._tls)
@@ -62,7 +62,7 @@ class Listener:
         return True
 
     def renew(self, certificates: Collection[ssl.SSLContext]) -> None:
-        """Have the HTTP/2 clients that were shown another certificate connect again."""
+        """Ask HTTP/2 clients to reconnect if the certificate of their connection is no longer in use."""
         self._server.renew(certificates)
 
     async def close(self) -> None:

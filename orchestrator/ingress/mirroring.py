@@ -9,7 +9,7 @@ from orchestrator.forwarding.http2.body import Body
 from orchestrator.proxy.portals import Endpoint
 
 MAX_WAITING = 1024 * 1024
-"""Bytes of a body that wait for a mirror. A slower one gets no more, so that it does not hold up the request."""
+"""The most bytes buffered for a mirror. A mirror that lags further is cut off, so that it cannot delay the request."""
 
 
 class Mirror(NamedTuple):

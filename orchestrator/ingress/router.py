@@ -33,7 +33,7 @@ DEFAULT = "ingressclass.kubernetes.io/is-default-class"
 OLD_CLASS = "kubernetes.io/ingress.class"
 """The annotation that named the class before ``spec.ingressClassName`` existed."""
 ALL = ("all",)
-"""One key for every change: the table is built as a whole."""
+"""The single work queue key for every change, because the table is built as a whole."""
 
 MakePair = Callable[[], tuple[bytes, bytes]]
 
@@ -62,7 +62,7 @@ class Router(Actor):
         self._contexts: dict[tuple[str, int], ssl.SSLContext] = {}
         """The TLS context of each certificate, by the Secret's key and revision."""
         self._reported: set[tuple[str, str]] = set()
-        """Ingress and text of the warnings that were recorded already."""
+        """The Ingress and the text of each warning that has already been recorded."""
         self._turn = count()
 
     async def start(self) -> None:
@@ -103,11 +103,11 @@ class Router(Actor):
     # The objects
 
     async def _update(self) -> None:
-        """Follow the current objects: table, certificates, listener, status."""
+        """Update the routing table, certificates, listener and statuses to match the current objects."""
         own = [view for view in self._ingresses.list() if not view.deleting and self._is_own(view)]
         self._table = build([view.object for view in own])
         if not own:
-            return  # the listener stays: its ports are known to whoever uses them
+            return  # An open listener stays open, because clients already know its ports.
         if self._listener is None:
             await self._listen()
         assert self._certificates is not None
@@ -198,7 +198,7 @@ def first_of_each(addresses: Sequence[str]) -> list[str]:
 
 
 def _all(old: View | None, new: View | None) -> Iterable[str]:
-    """Changes of the status alone, which the router writes itself, change no route."""
+    """Triggers an update unless the spec and annotations are unchanged: the router writes the status itself."""
     if old is None or new is None:
         return ALL
     return () if old.encoded.rest == new.encoded.rest and old.annotations == new.annotations else ALL

@@ -20,7 +20,7 @@ class Backend:
     service: str
     port: int | str
     http2: bool = False
-    """Whether it speaks HTTP/2, whatever the Service says."""
+    """Whether the backend speaks HTTP/2, regardless of the ``appProtocol`` of its Service."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,13 +39,19 @@ class Path:
 
 @dataclass(slots=True)
 class Table:
-    """``hosts`` maps a host, ``*.`` and a domain, or "" for any host to its paths, best match first."""
+    """The paths of each host, best match first.
+
+    A key of ``hosts`` is a host, a wildcard (``*.domain``), or "" for any.
+    """
 
     hosts: dict[str, list[Path]] = field(default_factory=dict)
     default: Backend | None = None
 
     def find(self, host: str, path: str) -> Backend | None:
-        """The most specific host decides; then the longest path, and an exact one before a prefix."""
+        """Find the backend for a request.
+
+        The most specific host wins, then the longest path, then exact before prefix.
+        """
         for key in (host, f"*.{host.partition('.')[2]}", ""):
             paths = self.hosts.get(key)
             if paths is not None:

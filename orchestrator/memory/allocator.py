@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 KEPT_BYTES = 16 << 20
-"""glibc keeps up to this much free memory at the top of the heap, and maps only larger blocks by themselves. The frame
-of 512 writes takes 2 MB: mapped anew each time, it cost 14 page faults a pod."""
+"""glibc keeps up to this much free memory at the top of the heap, and uses a separate mmap only for larger blocks.
+
+A message with 512 writes takes 2 MB; mapping it anew each time cost 14 page faults per pod.
+"""
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_ARENA_MAX = -1, -3, -8
 """Parameters of ``mallopt`` (malloc.h)."""
 

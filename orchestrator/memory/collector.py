@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 SKIPPED_PASSES = 7
-"""Passes skipped after one that found too little: one in eight new objects of a burst is examined."""
+"""The number of passes to skip after a pass that collected too little. So one in eight new objects is examined."""
 WORTHWHILE_OBJECTS = 1_000
 """If a pass collects at least this many objects, the next pass is not skipped."""
 OLDEST_GENERATION = 2
@@ -19,7 +19,7 @@ OLDEST_GENERATION = 2
 
 
 class PassSkipper:
-    """Freezes new objects in place of a pass over them; ``rest`` returns them to the oldest generation.
+    """Skips a collector pass by freezing the new objects; ``rest`` moves them to the oldest generation.
 
     Garbage in reference cycles is therefore found late: at most ``SKIPPED_PASSES`` passes, or after the burst.
     """
@@ -32,12 +32,12 @@ class PassSkipper:
         self._skipping = False
 
     def begin(self) -> None:
-        """Follow the collector for the rest of the process's life. A second call does nothing."""
+        """Register ``observe`` with the collector for the life of the process. A second call does nothing."""
         if self.observe not in gc.callbacks:
             gc.callbacks.append(self.observe)
 
     def rest(self) -> None:
-        """The burst is over."""
+        """Stop skipping passes and unfreeze the objects, because the burst is over."""
         self._left = 0
         self._unfreeze()
 

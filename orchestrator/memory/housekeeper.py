@@ -25,7 +25,8 @@ class Check(Tell):
 class Housekeeper(Actor):
     """Tells ``policy`` when the process is idle, and when its heap may have grown.
 
-    ``cpu`` returns the CPU seconds that the process has used; ``in_thread`` runs what blocks (None: in a thread).
+    ``cpu`` returns the CPU seconds that the process has used; ``in_thread`` runs blocking functions (default: in a
+    thread).
     """
 
     def __init__(
@@ -41,7 +42,7 @@ class Housekeeper(Actor):
         self._share = 0.0
         """The CPU use in the last interval, as a share of one core."""
         self._after_burst = True
-        """The start of a process is a burst."""
+        """Whether a burst has occurred since the process was last idle. The start of the process counts as a burst."""
 
     async def start(self) -> None:
         self._used = self._cpu()

@@ -23,7 +23,7 @@ GROWN_BYTES = 16 << 20
 """Growth since the last merge after which another is useful. A heap that grew this much since the last check is still
 growing, and merging would delay its next requests for memory."""
 MAX_PAGES = 128
-"""Merged in one call, which uses up to 0.5 s of another core."""
+"""The maximum number of large pages merged in one call, which uses up to 0.5 s of another core."""
 FULL_SHARE = 0.95
 """Required share of small pages in use. Requiring 100 % would qualify only 40 % of the large pages."""
 
@@ -67,7 +67,7 @@ class LargePages:
         return len(found)
 
     def forget(self) -> None:
-        """Free pages were returned to the kernel, so every address may hold new memory."""
+        """Forget which addresses were merged. Call it after free pages were returned to the kernel."""
         self._asked.clear()
         self._joined_bytes = MIN_BYTES
 

@@ -52,9 +52,12 @@ class Dedicated:
         allocator.limit()
 
     async def idle(self, in_thread: InThread, *, after_burst: bool) -> None:
-        """Called every few seconds while the process rests; ``after_burst``: for the first time since a burst."""
+        """Release memory.
+
+        Called every few seconds while the process is idle; ``after_burst`` marks the first such call.
+        """
         self.skipper.rest()
-        interned.forget()  # nobody looks up the parts of earlier heartbeats again
+        interned.forget()  # The interned parts of earlier heartbeats are never looked up again.
         if after_burst:
             await in_thread(allocator.trim)
             self.pages.forget()
@@ -77,14 +80,17 @@ class Embedded:
         self._before = CPYTHON_THRESHOLDS[0]
 
     def busy(self) -> None:
-        """A cluster in virtual time starts, or a test session imports its modules."""
+        """Make the collector run less often.
+
+        Called when a cluster in virtual time starts or a test session imports modules.
+        """
         self._count += 1
         if self._count == 1 and gc.get_threshold() in CPYTHON_THRESHOLDS:
             self._before = gc.get_threshold()
             gc.set_threshold(*EMBEDDED_THRESHOLDS)
 
     def idle(self) -> None:
-        """The counterpart of one ``busy``."""
+        """Undo one call of ``busy``."""
         self._count -= 1
         if self._count == 0 and gc.get_threshold() == EMBEDDED_THRESHOLDS:
             gc.set_threshold(*self._before)

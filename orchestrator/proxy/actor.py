@@ -1,6 +1,7 @@
 """The proxy actor: watches Services and EndpointSlices, and has the dataplane open the portals that they need.
 
-Its only state are the wanted portals. Every start of the actor creates a new dataplane.
+A portal is an address and port of a Service, with the endpoints behind it. The wanted portals are the actor's only
+state. Every start of the actor creates a new dataplane.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ MakeDataplane = Callable[[random.Random, Clock], Dataplane]
 
 
 class Translator(Protocol):
-    """Makes the kernel take pods from these portals to the endpoints. Raises ``RulesError``."""
+    """Installs kernel rules (DNAT) that send pod traffic for these portals to the endpoints. Raises ``RulesError``."""
 
     async def put(self, portals: Sequence[Portal], pods: Mapping[str, Collection[str]]) -> None: ...
 
@@ -54,7 +55,7 @@ class Retry(Tell):
 
 
 class Reopen(Tell):
-    """The network container has started: the listeners in an earlier one are useless."""
+    """The network container has started: open new listeners, because those in the previous one receive nothing."""
 
 
 class ProxyStatus(Ask[DataplaneStatistics]):
@@ -102,7 +103,7 @@ class Proxy(Actor):
         self._health: HealthChecks | None = None
         self._retrying = False
         self._reported: dict[Front, str] = {}
-        """The failures that have an Event already: retries do not repeat it."""
+        """The failures for which an Event was already recorded, so that retries do not record it again."""
         self._pods: Cache | None = None
         """The pod cache. Pods are watched only once a Service's endpoints depend on the client's node."""
         self._dataplane: Dataplane
@@ -161,7 +162,10 @@ class Proxy(Actor):
             self._wanted.pop(key, None)
 
     def _claimed(self, service: Object) -> tuple[str, ...]:
-        """The addresses of a Service that this machine has to make its own."""
+        """The addresses of a Service that this machine must make local.
+
+        These are its ClusterIPs outside the cluster's range, and its load balancer addresses from ``pool``.
+        """
         cluster = (one for one in service["spec"].get("clusterIPs") or () if is_outside(one, self._addresses.cidr))
         if not self._pool:
             return tuple(cluster)
@@ -169,7 +173,7 @@ class Proxy(Actor):
         return (*cluster, *balancers)
 
     def _is_served(self, portal: Portal) -> bool:
-        """False for IPv6 on a machine that has joined such a cluster, but has one IP family itself."""
+        """Whether to serve a portal: it needs endpoints, and an IPv6 address also needs a dual-stack machine."""
         return bool(portal.endpoints) and (self._dual_stack or ":" not in portal.front.address)
 
     def _translatable(self, portal: Portal) -> Portal:
@@ -177,7 +181,7 @@ class Proxy(Actor):
         return replace(portal, translated=True) if chosen else portal
 
     async def _zones(self, slices: Iterable[Object]) -> dict[str, str]:
-        """The zone of each node, if an endpoint is meant for some zones."""
+        """The zone of each node; empty unless some endpoint has ``forZones`` hints."""
         every = (endpoint for one in slices for endpoint in one.get("endpoints") or ())
         if not any((endpoint.get("hints") or {}).get("forZones") for endpoint in every):
             return {}
@@ -235,7 +239,7 @@ class Proxy(Actor):
         return desired
 
     async def _pods_by_node(self, chosen: Iterable[Portal]) -> dict[str, list[str]]:
-        """The pod addresses on each node; empty unless a portal's endpoints depend on the client's node."""
+        """The pod addresses on each node; empty unless some Service's endpoints depend on the client's node."""
         if not any(portal.near for portal in chosen):
             return {}
         if self._pods is None:
@@ -256,7 +260,7 @@ class Proxy(Actor):
         front = failure.portal.front
         view = self._services.get_key(failure.portal.service)
         if view is None or (failure.errno == errno.EADDRNOTAVAIL and front.address in own_addresses(view.object)):
-            return  # The load balancer's address need not be one of this machine: the kernel sends its clients on.
+            return  # This machine need not have the load balancer's address: kernel rules forward the traffic for it.
         if failure.errno == errno.ENOTCONN:
             return  # The network container is starting. If that fails, the log says why.
         if self._reported.get(front) != failure.reason:
@@ -281,12 +285,15 @@ def _service_keys(old: View | None, new: View | None) -> Iterable[str]:
 
 
 def _served_by(view: View) -> tuple[bytes, bytes]:
-    """The parts of a Service that decide about its portals. The status has the load balancer's addresses."""
+    """The encoded spec and status of a Service, which determine its listeners.
+
+    The status has load balancer addresses.
+    """
     return view.encoded.rest, view.encoded.status
 
 
 def _slice_keys(old: View | None, new: View | None) -> Iterable[str]:
-    """The Services of the slice before and after the change."""
+    """The keys of the Services that own an EndpointSlice before and after a change."""
     return dict.fromkeys(key for view in (old, new) if view is not None for key in _service_of(view))
 
 

@@ -36,7 +36,7 @@ class ServiceAddresses(Protocol):
         ...
 
     async def include(self, addresses: Collection[str]) -> None:
-        """Make these reachable too, and no others outside of the range. Raises ``OSError`` if not permitted."""
+        """Set the addresses outside the range that must be reachable too. Raises ``OSError`` if not permitted."""
         ...
 
     async def release(self) -> None: ...
@@ -74,7 +74,7 @@ class RoutedAddresses:
         await asyncio.to_thread(self._replace, *self._ranges())
 
     async def include(self, addresses: Collection[str]) -> None:
-        # One route for each: the range that a ServiceCIDR names may have addresses of other machines.
+        # Each address gets its own route, because the range of a ServiceCIDR may include addresses of other machines.
         single = (str(ipaddress.ip_network(address)) for address in addresses)
         await asyncio.to_thread(self._replace, *self._ranges(), *single)
 
@@ -85,7 +85,7 @@ class RoutedAddresses:
         await asyncio.to_thread(self._replace)
 
     def _replace(self, *destinations: str) -> None:
-        """In a thread: pyroute2 has its own event loop."""
+        """Replace the local routes. Call it in a thread, because pyroute2 runs its own event loop."""
         from pyroute2 import IPRoute
         from pyroute2.netlink.exceptions import NetlinkError
 

@@ -10,11 +10,11 @@ from orchestrator.proxy.portals import Endpoint, Portal
 from orchestrator.proxy.sources import admits
 
 MAX_CLIENTS = 8192
-"""Maximum of clients with a remembered endpoint in one portal; the least recently seen is dropped."""
+"""The maximum number of clients with session affinity per Service port. The least recently seen client is dropped."""
 
 
 class Balancer:
-    """The round-robin position and the session affinity of one portal."""
+    """The round-robin position and the session affinity of one portal (an address and port of a Service)."""
 
     def __init__(self, portal: Portal, random_: random.Random) -> None:
         self.portal = portal

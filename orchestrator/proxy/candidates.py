@@ -1,4 +1,4 @@
-"""The endpoints in the EndpointSlices of a Service, with what decides who may use them. Pure."""
+"""The endpoints in the EndpointSlices of a Service, with their readiness and topology hints. Pure."""
 
 from __future__ import annotations
 

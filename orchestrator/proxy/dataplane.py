@@ -11,7 +11,7 @@ from orchestrator.proxy.portals import Front, Portal
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A portal that could not be opened. Other portals are not affected."""
+    """A portal (an address and port of a Service) that could not be opened. Other portals are not affected."""
 
     portal: Portal
     reason: str

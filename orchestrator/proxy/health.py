@@ -23,11 +23,14 @@ class Check(NamedTuple):
     service: str
     """Namespace/name."""
     endpoints: int
-    """How many the node has that are ready. Pods that end do not count, so that balancers leave them in time."""
+    """The number of ready endpoints on the node.
+
+    Terminating pods do not count, so that load balancers drain them in time.
+    """
 
 
 def checks(service: Object, slices: Sequence[Object], place: Place) -> dict[Site, Check]:
-    """What to answer at each address of a node. Pure."""
+    """The health check response for each node address and port. Pure."""
     spec, metadata = service["spec"], service["metadata"]
     port = spec.get("healthCheckNodePort")
     if not port:
@@ -40,7 +43,7 @@ def checks(service: Object, slices: Sequence[Object], place: Place) -> dict[Site
 
 
 def _count(addresses: Collection[str]) -> int:
-    """The number of endpoints with these addresses: each may have one of IPv4 and one of IPv6."""
+    """The number of endpoints behind these addresses. A dual-stack endpoint has two addresses but counts once."""
     six = sum(":" in address for address in addresses)
     return max(six, len(addresses) - six)
 
@@ -54,7 +57,10 @@ class HealthChecks:
         self._runner = web.ServerRunner(web.Server(self._answer))
 
     async def put(self, wanted: Mapping[Site, Check]) -> dict[Site, str]:
-        """Replace the sites. Returns those that could not be opened, with the reason."""
+        """Serve exactly the ``wanted`` checks.
+
+        Returns the addresses and ports that could not be opened, with the reasons.
+        """
         self._wanted = dict(wanted)
         for site in self._open.keys() - wanted.keys():
             await self._open.pop(site).stop()
@@ -90,5 +96,5 @@ class HealthChecks:
         }
         headers = {"X-Content-Type-Options": "nosniff", "X-Load-Balancing-Endpoint-Weight": str(check.endpoints)}
         answer = web.json_response(body, status=200 if check.endpoints else 503, headers=headers)
-        answer.force_close()  # a balancer asks every few seconds
+        answer.force_close()  # No keep-alive: a load balancer asks only every few seconds.
         return answer

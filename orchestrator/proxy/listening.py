@@ -1,6 +1,6 @@
-"""Sockets at IPv6 addresses that a route makes local, and no interface has.
+"""Listens at IPv6 addresses that are local through a route but are not assigned to an interface.
 
-Programs can listen at such an IPv4 address at once. For IPv6 they have to ask the kernel.
+Binding to such an IPv4 address just works. For IPv6 the socket needs the option ``IPV6_FREEBIND``.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ def place(address: str, port: int) -> dict[str, Any]:
 
 
 def site(runner: web.BaseRunner, address: str, port: int, tls: ssl.SSLContext | None = None) -> web.BaseSite:
-    """A site of ``runner`` that listens there after its start. Raises ``OSError`` if the port is in use."""
+    """An aiohttp site, not yet started, for this address and port. Raises ``OSError`` if the port is in use."""
     if ":" in address:
         return web.SockSite(runner, bound(address, port, socket.SOCK_STREAM), ssl_context=tls)
     return web.TCPSite(runner, address, port, ssl_context=tls)
 
 
 def bound(address: str, port: int, kind: socket.SocketKind) -> socket.socket:
-    """Raises ``OSError`` if the port is in use."""
+    """A non-blocking IPv6 socket bound to this address and port. Raises ``OSError`` if the port is in use."""
     made = socket.socket(socket.AF_INET6, kind)
     try:
         made.setblocking(False)

@@ -23,7 +23,7 @@ class Place:
 
 
 class Inner(NamedTuple):
-    """``near`` has the endpoints for the pods of each node, where they differ; all others use ``endpoints``."""
+    """The endpoints behind a ClusterIP. ``near`` overrides ``endpoints`` for the client pods on particular nodes."""
 
     endpoints: tuple[Endpoint, ...]
     near: Near = ()

@@ -1,4 +1,4 @@
-"""The difference between the open portals and the wanted ones."""
+"""The difference between the open and the wanted portals (Service addresses and ports, with their endpoints)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,11 @@ from orchestrator.proxy.portals import Front, Portal
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """``close`` is executed first, because another Service may take over a front. ``update`` keeps connections open."""
+    """The portals to close, open and update.
+
+    ``close`` is executed first, because another Service may take over the address and port. ``update`` keeps
+    connections open.
+    """
 
     close: tuple[Front, ...] = ()
     open: tuple[Portal, ...] = ()
@@ -21,7 +25,7 @@ class Plan:
 
 
 def plan(desired: Mapping[Front, Portal], observed: Mapping[Front, Portal]) -> Plan:
-    """Pure. Ordered by front, so that equal differences give equal plans."""
+    """The plan that turns ``observed`` into ``desired``, sorted by address and port to be deterministic. Pure."""
     return Plan(
         close=tuple(sorted(observed.keys() - desired.keys())),
         open=tuple(desired[front] for front in sorted(desired.keys() - observed.keys())),

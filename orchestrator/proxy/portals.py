@@ -24,7 +24,7 @@ AFFINITY_SECONDS = 10_800
 REMEMBERED = 16_384
 """The number of results that ``_is_routable`` caches."""
 FORWARDED = ("TCP", "UDP")
-"""The protocols that have a forwarder. SCTP has none: only the kernel takes it to the endpoints, and only for pods."""
+"""The protocols that have a forwarder. SCTP has none: only kernel rules forward it, and only for pods."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -38,17 +38,26 @@ class Front:
 
 @dataclass(frozen=True, slots=True)
 class Portal:
-    """``service`` is namespace/name. ``affinity_seconds`` 0: no session affinity."""
+    """An address and port of a Service, with the endpoints behind it.
+
+    ``service`` is namespace/name. ``affinity_seconds`` is 0 without session affinity.
+    """
 
     front: Front
     service: str
     endpoints: tuple[Endpoint, ...]
     affinity_seconds: int = 0
     near: tuple[tuple[str, tuple[Endpoint, ...]], ...] = ()
-    """The endpoints for pods of each node, sorted, where they are not the same for all."""
+    """For each node, the endpoints that its pods use, sorted.
+
+    Empty if the endpoints do not depend on the client's node.
+    """
     translated: bool = False
-    """Whether the kernel sends the traffic of pods to the endpoints. Only pods that it would send to themselves, and
-    programs of this machine, connect to the portal then."""
+    """Whether kernel rules (DNAT) send the traffic of pods to the endpoints.
+
+    If so, the userspace listener serves only programs of this machine, and pods that the rules would send to
+    themselves.
+    """
     sources: tuple[str, ...] = ()
     """The networks whose clients may connect. Empty: all clients may."""
 
@@ -92,7 +101,7 @@ def _is_foreign(metadata: Object) -> bool:
 
 
 def _outside(service: Object, port: Object, place: Place) -> Iterator[tuple[str, int]]:
-    """The addresses and ports besides those of the cluster."""
+    """The external addresses and ports of a Service port: external IPs, load balancer addresses and NodePorts."""
     spec = service["spec"]
     replaced = _replaced(service, port) if spec.get("type") == "LoadBalancer" else {}
     yield from replaced.items()
@@ -129,7 +138,7 @@ def endpoints(slices: Sequence[Object], port_name: str) -> tuple[Endpoint, ...]:
 
 
 def is_translatable(portal: Portal) -> bool:
-    """Whether the kernel can take pods to the endpoints: none of the addresses is a loopback address."""
+    """Whether kernel rules can forward pod traffic to the endpoints: none of the addresses is a loopback address."""
     return bool(portal.endpoints) and all(
         _is_routable(address) for address in (portal.front.address, *(one.address for one in portal.endpoints))
     )

@@ -1,6 +1,6 @@
 """The addresses of load balancers, and to which clients they are open: ``loadBalancerSourceRanges``. Pure.
 
-A cluster address is open to all clients, also where it is that of the load balancer.
+A ClusterIP is open to all clients, even if it is also the load balancer's address.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def sources(service: Object, address: str, place: Place) -> tuple[str, ...]:
 
 
 def own_addresses(service: Object) -> list[str]:
-    """The addresses of a load balancer besides those of the cluster."""
+    """The Service's load balancer addresses, except those that are also its ClusterIPs."""
     spec = service["spec"]
     if spec.get("type") != "LoadBalancer":
         return []

@@ -1,4 +1,4 @@
-"""The TCP forwarder of one portal."""
+"""The TCP forwarder of one portal (an address and port of a Service)."""
 
 from __future__ import annotations
 

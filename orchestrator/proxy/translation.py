@@ -1,7 +1,7 @@
-"""The rules that send the traffic of pods with Service addresses to endpoints, in the kernel. Pure.
+"""The nftables rules (DNAT) that send traffic from pods to a Service address on to an endpoint. Pure.
 
 The endpoint then sees the pod's own address, and so do the rules of NetworkPolicies. Programs of this machine connect
-to the listeners of the userspace dataplane, as pods do for portals that are not translated.
+to the listeners of the userspace dataplane, as pods do for portals (Service addresses and ports) without such rules.
 
 | name | kind | contents |
 |---|---|---|
@@ -26,7 +26,7 @@ from orchestrator.proxy.nftables.ruleset import Hook, Lookup, Ruleset
 from orchestrator.proxy.portals import Endpoint, Portal
 
 HOOKS = {"services": Hook("nat", "prerouting", -100)}
-"""At the priority at which nftables expects translations of the destination."""
+"""The base chains, at nftables' standard priority for destination NAT."""
 REMEMBERED = 16_384
 
 
@@ -43,7 +43,7 @@ class Family(NamedTuple):
 
     @property
     def front(self) -> str:
-        """The type of ``key``."""
+        """The nftables type of a lookup key that consists of address, protocol and port."""
         return f"{self.address} . inet_proto . inet_service"
 
 
@@ -113,7 +113,11 @@ def _family(portal: Portal) -> Family:
 
 @lru_cache(REMEMBERED)
 def _elements(portal: Portal) -> tuple[str, Numbered]:
-    """A pod that is sent to itself goes to the listener instead, because a bridge sends nothing back to its origin."""
+    """The portal's map key, and for each endpoint its target and its key in ``own/I``.
+
+    ``own/I`` detects a pod that would be sent to itself. That pod goes to the userspace listener instead, because a
+    bridge sends no packet back to its origin.
+    """
     front = portal.front
     key = f"{front.address} . {front.protocol.lower()} . {front.port}"
     return key, tuple((f"{one.address} . {one.port}", f"{one.address} . {key}") for one in portal.endpoints)
@@ -132,7 +136,7 @@ def _name(portal: Portal) -> str:
 
 
 def _in_name(address: str) -> str:
-    """Names of chains and sets have no colons."""
+    """The address as part of a chain or set name, which must not contain colons."""
     return address.replace(":", "_")
 
 
@@ -158,7 +162,7 @@ def _chains(portal: Portal) -> Chains:
 
 
 def _remembered(portal: Portal, endpoints: Sequence[Endpoint]) -> tuple[str, ...]:
-    """A random endpoint, or with session affinity the one that the client had."""
+    """Rules that choose a random endpoint or, with session affinity, the endpoint that the client used before."""
     targets = [_endpoint_name(portal, one) for one in endpoints]
     held = (
         f"{_family(portal).keyword} saddr @{_client_set(portal, one)} goto {target}"

@@ -25,9 +25,11 @@ class PodTranslator:
         """The endpoints of all UDP portals."""
 
     async def put(self, portals: Sequence[Portal], pods: Mapping[str, Collection[str]]) -> None:
-        """Translate these portals and no others. ``pods``: the addresses of each node's pods, for ``Portal.near``.
+        """Install DNAT rules for exactly these portals (Service addresses and ports).
 
-        Raises ``RulesError``, and then pods need listeners.
+        ``pods``: the addresses of each node's pods, for ``Portal.near``.
+
+        Raises ``RulesError``; pods must then use the userspace listeners.
         """
         # Replies from a pod on the same bridge must pass the rules too, or they arrive with the wrong source address.
         # Other endpoints may be behind a bridge of the user, which stays as it is.

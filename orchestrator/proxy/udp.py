@@ -1,4 +1,7 @@
-"""The UDP forwarder of one portal, with a session for each client address to route replies."""
+"""The UDP forwarder of one portal (an address and port of a Service).
+
+It keeps a session for each client address, to route the replies.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The dataplane of asyncio forwarders, one listener per front. All traffic passes through the event loop."""
+"""The dataplane of asyncio forwarders, one per Service address and port. All traffic passes through the event loop."""
 
 from __future__ import annotations
 

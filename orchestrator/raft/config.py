@@ -39,7 +39,10 @@ def encode_config(config: Config) -> bytes:
 
 
 def decode_config(payload: bytes) -> Config | None:
-    """None if the payload is a command. Raises ``msgspec.MsgspecError`` for one that no version of Podium writes."""
+    """Decode a membership entry; None if the payload is a command.
+
+    Raises ``msgspec.MsgspecError`` for a payload that no version of Podium writes.
+    """
     return _decode(payload[1:]) if payload[:1] == MARKER else None
 
 

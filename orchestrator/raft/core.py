@@ -335,7 +335,7 @@ class Raft:
         result = won(self.config.voters, self._votes)
         if result is False:
             self._become_follower(self.term, NOBODY)
-            self._patience = self._soon()  # nobody leads: stand again soon
+            self._patience = self._soon()  # There is no leader, so this member stands for election again soon.
         elif result and self.role is Role.PRECANDIDATE:
             self._become_candidate()
         elif result:
@@ -362,7 +362,8 @@ class Raft:
         if self._beat >= self.settings.heartbeat_ticks:
             self._beat = 0
             leading.heartbeat(self._messages.append)
-            self._reads += leading.confirmed()  # a sole voter confirms its own rounds
+            # A sole voter is a majority, so it confirms its heartbeat rounds itself.
+            self._reads += leading.confirmed()
 
     # Terms
 

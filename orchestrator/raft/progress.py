@@ -59,7 +59,7 @@ class Progress:
         self._in_flight: list[int] = []
         # Appends that may be in flight: halved by a refusal, one more with each acknowledgement.
         self._window = MAX_IN_FLIGHT
-        # ``match`` when a refusal last ended STREAM.
+        # The value of ``match`` when a refused append last ended the STREAM state.
         self._stepped_back = NEVER
 
     def paused(self) -> bool:

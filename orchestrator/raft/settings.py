@@ -21,9 +21,11 @@ class Settings(msgspec.Struct, frozen=True):
     append_bytes: int = 1 << 20
     """Maximum total payload of one append message; a larger entry is sent alone."""
     lease_ticks: int = 0
-    """How long a leader may serve reads after the start of a heartbeat round that a majority answered (0: it begins a
-    round for the reads). That majority elects nobody else within ``election_ticks``. The difference between the two is
-    the margin for clocks that run at different speeds."""
+    """How long a leader may serve reads after the start of a heartbeat round that a majority answered.
+
+    That majority elects nobody else within ``election_ticks``, so ``election_ticks - lease_ticks`` is the margin for
+    clocks that run at different speeds. With 0 there is no lease, and reads wait for a new round.
+    """
 
     def __post_init__(self) -> None:
         if self.member < 1 or (self.voters and self.member not in self.voters):

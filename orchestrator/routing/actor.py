@@ -20,7 +20,7 @@ Replace = Callable[[Routes], None]
 
 
 class Retry(Tell):
-    """Make the routes that the kernel refused again."""
+    """Try again to create the routes that the kernel refused."""
 
 
 class Router(Actor):

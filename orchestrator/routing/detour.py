@@ -1,4 +1,4 @@
-"""Takes the connections of an event loop to pods through the network container.
+"""Makes an event loop connect to pods with sockets from the network container.
 
 A rootless engine has its bridges in a network namespace of its own, so this machine has no route to pods. Probes,
 proxies, routers and webhooks all connect through three methods of the loop, which ``Detour`` overrides.
@@ -18,7 +18,7 @@ METHODS = ("sock_connect", "create_connection", "create_datagram_endpoint")
 
 
 class Detour:
-    """In effect for the addresses of ``network`` from its creation until ``close``."""
+    """Redirects the loop's connections to addresses in ``network``, from its creation until ``close``."""
 
     def __init__(
         self, loop: asyncio.AbstractEventLoop, network: ipaddress.IPv4Network, sockets: ContainerSockets

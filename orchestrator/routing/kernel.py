@@ -39,7 +39,7 @@ class Kernel:
     """
 
     def __init__(self, owner: str, pods: str = "", bridge: str = "", cluster: str = "", ipv6: str = "") -> None:
-        """``cluster`` is the same text on all machines of a cluster, and another for other clusters."""
+        """``cluster`` identifies the cluster: it is equal on all its machines and differs between clusters."""
         digest = hashlib.sha256(owner.encode()).hexdigest()
         self._metric = int(digest[:6], 16)
         self._tunnel = f"pdt{digest[:8]}"
@@ -99,7 +99,10 @@ class Kernel:
         }
 
     def _open_tunnel(self, netlink: IPRoute, far: Machine) -> int:
-        """The interface of this machine's end. Its address makes other machines answer through the tunnel."""
+        """Set up the VXLAN interface and return its index.
+
+        Its address makes other machines reply through the tunnel.
+        """
         found = netlink.link_lookup(ifname=self._tunnel)
         if not found:
             kind = {"kind": "vxlan", "vxlan_id": self._tunnel_id, "vxlan_port": TUNNEL_PORT, "vxlan_learning": 0}
@@ -118,7 +121,7 @@ def _is_behind_router(netlink: IPRoute, machine: Machine) -> bool:
 
 
 def _packet_bytes(netlink: IPRoute, machine: Machine) -> int:
-    """The largest packet on the way to a machine, as far as this one knows."""
+    """The MTU of the local interface that leads to another machine."""
     [route, *_] = netlink.route("get", dst=machine.address)
     [link] = netlink.get_links(route.get_attr("RTA_OIF"))
     return int(link.get_attr("IFLA_MTU"))

@@ -11,7 +11,7 @@ from orchestrator.client.view import View
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 MIN_PREFIX = {4: 12, 6: 64}
-"""For each IP version. A larger range is no network of one machine."""
+"""The shortest accepted prefix length for each IP version. A larger range is implausible for a single machine."""
 
 
 class Machine(NamedTuple):
@@ -28,7 +28,8 @@ Routes = dict[str, Machine]
 def routes(nodes: Iterable[View], own: Collection[str], server: str) -> Routes:
     """The routes of the machine that runs the nodes ``own``.
 
-    ``server`` is the API server's address; "" on its own machine. Of nodes that claim the same range the oldest has it.
+    ``server`` is the API server's address; "" on its own machine. If several nodes claim the same range, the oldest
+    node gets it.
     """
     found: Routes = {}
     taken: list[Network] = []
@@ -43,13 +44,17 @@ def routes(nodes: Iterable[View], own: Collection[str], server: str) -> Routes:
 
 
 def _address(node: View) -> str:
-    """An IPv4 address: machines need no others, also where their pods have IPv6 addresses."""
+    """The node's IPv4 InternalIP, or "". Machines reach each other by IPv4 even if their pods have IPv6 addresses."""
     found = (one["address"] for one in node.status.get("addresses") or () if one["type"] == "InternalIP")
     return next((address for address in found if ":" not in address), "")
 
 
 def _ranges(node: View) -> list[Network]:
-    """The ranges of a node's machine. A node of another machine has only what the cluster has assigned."""
+    """The address ranges behind a node's machine.
+
+    For a node with the ``SERVING`` annotation, only the pod CIDRs that the cluster assigned count. Other nodes list
+    their ranges in the ``NETWORKS`` annotation.
+    """
     if SERVING in node.annotations:
         assigned = _network(node.spec.get("podCIDR") or "")
         if not isinstance(assigned, ipaddress.IPv4Network) or not assigned.subnet_of(ipaddress.IPv4Network(POD_POOL)):

@@ -37,7 +37,7 @@ def make_local(network: str) -> None:
 
 
 def serve(path: str) -> None:
-    """Answer clients for ever. The directory of ``path`` decides who may connect."""
+    """Serve clients forever. The permissions of the directory of ``path`` decide who may connect."""
     folder, name = os.path.split(path)
     os.chdir(folder)  # the address of a Unix socket has at most 108 bytes
     os.umask(0)
@@ -62,7 +62,7 @@ def answer(client: socket.socket) -> None:
                 with socket.socket(socket.AF_INET, asked[0]) as made:
                     socket.send_fds(client, [asked], [made.fileno()])
         except OSError:
-            return  # The client has left, or reports that it got no socket.
+            return  # The client has disconnected, or will itself report that it got no socket.
 
 
 if __name__ == "__main__":

@@ -29,7 +29,7 @@ class ContainerSockets:
         return ipaddress.ip_address(address) in self._services
 
     async def bound(self, address: str, port: int, kind: socket.SocketKind) -> socket.socket:
-        """Raises ``OSError`` if the port is in use or the container does not run."""
+        """A bound socket in the container. Raises ``OSError`` if the port is in use or the container does not run."""
         made = await self.create(kind)
         try:
             if kind is socket.SOCK_STREAM:
@@ -61,7 +61,7 @@ class ContainerSockets:
             await asyncio.sleep(POLL_SECONDS)
 
     async def watch(self, started: Callable[[], object]) -> None:
-        """Call ``started`` once for each container, as soon as it runs. Sockets of an earlier one receive nothing."""
+        """Call ``started`` each time a new container runs. Sockets from the previous container receive nothing."""
         while True:
             with suppress(OSError), self._connect() as server:
                 started()

@@ -13,7 +13,7 @@ from orchestrator.store.directory import directory_of
 from orchestrator.store.history import Record
 
 MAX_ROUTES = 65_536
-"""Directories whose buckets are cached. The cache is cleared when it is full."""
+"""The maximum number of key directories whose matching watcher groups are cached. A full cache is cleared."""
 
 W = TypeVar("W")
 

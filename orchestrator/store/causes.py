@@ -8,7 +8,7 @@ from orchestrator.store.machine import Machine
 from orchestrator.store.protocol import Parts, Step
 
 MAX_STEPS = 32
-"""Longer chains are cut off. From an apply to a ready address it takes seven steps."""
+"""The maximum length of a chain of causes. The chain from an apply to a ready address has seven steps."""
 
 
 class _Cause(msgspec.Struct, frozen=True, array_like=True):

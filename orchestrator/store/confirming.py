@@ -67,7 +67,7 @@ class Reads:
 
     @property
     def gathered(self) -> bool:
-        """Whether there are reads to ``ask`` for."""
+        """Whether any reads have arrived since the last ``ask``."""
         return self._gathered is not None
 
     # Inputs

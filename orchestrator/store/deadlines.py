@@ -34,7 +34,7 @@ class Deadlines:
         return self._ends.get(lease, 0.0)
 
     def first(self) -> float | None:
-        """A time before which no lease expires; None if there is no deadline."""
+        """A lower bound for the next expiry of a lease; None if there is no deadline."""
         return self._heap[0][0] if self._heap else None
 
     def drop(self, lease: int) -> None:

@@ -10,7 +10,7 @@ from actors import Tell
 from orchestrator.raft.settings import Settings
 
 TICK_SECONDS = 0.02
-"""Short, so that two members seldom stand for election in the same tick."""
+"""The length of a Raft tick. It is short, so that two members seldom stand for election in the same tick."""
 ELECTION_TICKS = 25
 """A leader that is not heard for 0.5 s is replaced. Even a busy member answers well within that time."""
 HEARTBEAT_TICKS = 5

@@ -20,9 +20,12 @@ from orchestrator.store.protocol import Parts, Value
 RECORD_BYTES = 200
 """What the size quota counts for a record in addition to its key and parts."""
 OPEN_RECORDS = 1024
-"""The newest records, which are not compressed. A watch that was interrupted briefly resumes from them."""
+"""The number of newest records that stay uncompressed. A watch that was interrupted briefly resumes from them."""
 PACKED_AT_ONCE = 8 * BLOCK_RECORDS
-"""Records compressed together, in some 0.6 ms, so that the remaining ones are seldom moved."""
+"""The number of records compressed in one step (some 0.6 ms).
+
+Each step shifts the list of uncompressed records, so large steps make that rare.
+"""
 
 
 class Record(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -46,7 +49,7 @@ class History:
         self._live = live
         self._blocks: list[Block] = []
         self._begun = 0
-        """Rows of the first block that have been compacted."""
+        """The number of rows at the start of the first block that compaction has removed."""
         self._open: list[Record] = []
         # The block that was read last: the changes of a busy key are close to each other.
         self._unpacked: tuple[Block, list[Row]] | None = None
@@ -263,7 +266,8 @@ class History:
         chain = self._chain(key)
         rows: list[Row] = []
         found: Value | None = None
-        for at in islice(chain, bisect_left(chain, revision), None):  # until a record that needs no later value
+        # Collect the key's later changes, up to one whose replaced value can be read on its own.
+        for at in islice(chain, bisect_left(chain, revision), None):
             record = self._find(at, key)
             if not isinstance(record, Row):
                 found = record.previous if record is not None else None
@@ -282,7 +286,10 @@ class History:
         return found
 
     def _find(self, revision: int, key: str = "") -> Record | Row | None:
-        """A record of ``revision`` (and ``key``). A transaction has several, perhaps in several blocks."""
+        """Finds a record with this revision and, if given, this key.
+
+        A transaction has several records with the same revision, and they may span several compressed blocks.
+        """
         position = bisect_left(self._open, revision, key=_revision)
         for record in islice(self._open, position, None):
             if record.revision != revision:

@@ -15,7 +15,7 @@ class Leases:
     def __init__(self) -> None:
         self._leases: dict[int, Lease] = {}
         self.granted = 0
-        """The last number that the store chose. It never chooses one twice."""
+        """The last lease id that the store generated. It never generates the same id twice."""
 
     def __contains__(self, lease: int) -> bool:
         return lease in self._leases
@@ -27,7 +27,7 @@ class Leases:
         return list(self._leases.values())
 
     def grant(self, ttl_milliseconds: int, wanted: int = 0) -> Lease | None:
-        """Returns None if the number ``wanted`` is taken."""
+        """Creates a lease with the id ``wanted`` (0: a generated id). Returns None if that id is taken."""
         if wanted in self._leases:
             return None
         while not wanted:

@@ -52,7 +52,7 @@ class Applied(msgspec.Struct, frozen=True):
 
 
 class Machine:
-    """Readers share the values and records, which are never changed."""
+    """The store's state: keys, history and leases. Values and records are immutable, so readers can share them."""
 
     def __init__(self) -> None:
         self.revision = 0

@@ -46,7 +46,7 @@ NOT_TAKEN = 0
 TOO_LATE = -1
 """Values of ``Placed.index`` for a command that the leader did not append. NOT_TAKEN: retry. TOO_LATE: give up."""
 LIFE_BITS = 28
-"""Low bits of a token, which number the requests of one run of a member. The higher bits identify the run."""
+"""The number of low bits of a request token that count requests. The higher bits identify this run of the member."""
 
 
 class Lost(Enum):
@@ -440,7 +440,7 @@ class Member:
             answer, operation.answer = operation.answer, None
             answer(Applied(reply, []))
         elif dead and not operation.tried:
-            operation.since = NEVER  # no log contains it
+            operation.since = NEVER  # The proposal is in no member's log.
             self._waiting.append(operation)
         elif dead or (operation.retriable and not forgotten(operation.since, self.replica.applied)):
             self._waiting.append(operation)

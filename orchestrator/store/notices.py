@@ -28,7 +28,7 @@ class Notices:
         self._clock = clock
         # The delayed append for each member, and since when there has been one.
         self._held: dict[int, tuple[Append, float]] = {}
-        # The last entry that a member has been told to wait for, until it is told that it is committed.
+        # For each member, the index of the last entry that it waits for. It is removed once the commit is announced.
         self._awaited: dict[int, int] = {}
         self._armed = False
 

@@ -19,7 +19,10 @@ from orchestrator.store.protocol import (
 )
 
 MAX_KEY_BYTES = 1024
-"""Fits the longest names of Kubernetes (253 characters each for group, namespace and name)."""
+"""The maximum length of a key.
+
+It fits the longest Kubernetes names (253 characters each for group, namespace and name).
+"""
 MAX_PARTS = 16
 MAX_TTL_SECONDS = 9_000_000_000.0
 """etcd's limit."""
@@ -28,7 +31,7 @@ Proposal = Batch | Txn | Compact | LeaseGrant | LeaseRevoke | SetQuota
 
 
 def to_command(proposal: Proposal, at: int) -> Command:
-    """Raises ``Refused`` with code "invalid" for a request that can never succeed."""
+    """Converts a request to a log command. Raises ``Refused`` with code "invalid" if it can never succeed."""
     match proposal:
         case Batch(changes=changes):
             _bound("changes of a batch", len(changes), MAX_BATCH_OPS)

@@ -152,12 +152,14 @@ class RangeReply(msgspec.Struct, frozen=True, array_like=True):
     count: int = 0
     """All keys in the range at that revision, regardless of ``limit``; filtered ones do not count."""
     stamp: tuple[int, int] | None = None
-    """The answer to ``Range.stamp_only``."""
+    """The result of ``stamp_of`` for the range, if the request set ``Range.stamp_only``."""
 
 
 def stamp_of(values: Sequence[Value]) -> tuple[int, int]:
-    """The number of the values of a range and their highest mod revision. Equal stamps mean equal values: a put raises
-    the revision, and deletes alone lower the number."""
+    """A fingerprint of a range: the number of its values and their highest mod revision.
+
+    Equal stamps mean equal values: a put raises the revision, and deletes alone lower the number.
+    """
     return len(values), max([value.mod_revision for value in values], default=0)
 
 
@@ -334,7 +336,7 @@ class LeaseStatusReply(msgspec.Struct, frozen=True, array_like=True):
 
 
 class LeaseStatus(Ask[LeaseStatusReply]):
-    """Refused with code "lease" if it does not exist."""
+    """Reads a lease's duration, remaining time and keys. Refused with code "lease" if the lease does not exist."""
 
     lease: int
 
@@ -353,7 +355,7 @@ class SetQuota(Ask[None]):
 
 
 class MemberReply(msgspec.Struct, frozen=True, array_like=True):
-    """``voter`` False: a learner, which receives the log but does not count towards a majority."""
+    """One member of the group. If ``voter`` is False, it is a learner: it receives the log but does not vote."""
 
     member: int
     address: str
@@ -451,7 +453,7 @@ class Versions(Ask[list[Committed]]):
 
 
 class Until(Ask[list[Committed]]):
-    """The last changes of all keys up to ``revision``, the newest first: some hundred at most, none if none is kept.
+    """Reads the last changes of all keys up to ``revision``, newest first: a few hundred at most, if still kept.
 
     Only changes after the revision ``after`` are included. A transaction is never split.
     """
@@ -497,7 +499,7 @@ class StatusReply(msgspec.Struct, frozen=True, array_like=True):
     """The size of keys and history, as the quota counts it."""
     quota_bytes: int = 0
     full: bool = False
-    """The alarm: whether the quota is used up."""
+    """Whether the size quota is used up (etcd's NOSPACE alarm)."""
 
 
 class StoreStatus(Ask[StatusReply]):

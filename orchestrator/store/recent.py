@@ -9,7 +9,10 @@ from orchestrator.store.machine import Machine
 from orchestrator.store.protocol import Committed, Until, Versions
 
 MAX_REVISIONS = 128
-"""Revisions in one answer to ``Until``, during which the store does nothing else."""
+"""The maximum number of revisions in one answer to ``Until``.
+
+The store does nothing else while it builds the answer.
+"""
 
 
 def recent(machine: Machine, query: Versions | Until) -> list[Committed]:

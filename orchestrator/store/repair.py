@@ -60,7 +60,10 @@ class Repaired(msgspec.Struct, frozen=True):
 
 
 async def check(path: str, keys: Keyring | None = None) -> Checked:
-    """Raises ``LogLocked``, ``ForeignLog``, ``UnknownFormat``, ``KeyMissing``. Other damage is part of the result."""
+    """Reads the whole log and reports any damage in the result.
+
+    Raises ``LogLocked``, ``ForeignLog``, ``UnknownFormat``, ``KeyMissing``.
+    """
     file = SqliteLog(path, read_only=True)
     log = SealedLog(file, keys)
     entries, mark, cut, damage = list[Entry](), Mark(), "", list[str]()
@@ -106,7 +109,10 @@ def _integrity(path: str) -> list[str]:
 
 
 async def repair(path: str) -> Repaired:
-    """Raises ``LogCorrupt`` if nothing can be kept, because the snapshot before the first entry is lost."""
+    """Replaces the log with a copy of its intact part.
+
+    Raises ``LogCorrupt`` if nothing can be kept, because the snapshot before the first entry is lost.
+    """
     with _locked(path):
         saved = _copy(path)
         sound = _Sound(path)

@@ -38,7 +38,7 @@ KEPT_ENTRIES = 8_192
 KEPT_BYTES = 32 << 20
 """The maximum total payload of the applied entries that are kept in memory (``KEPT_ENTRIES``)."""
 EVERYTHING = 1 << 62
-"""An index that no log reaches."""
+"""A log index that is higher than any real one."""
 
 
 def _no_jitter(ticks: int) -> int:
@@ -47,7 +47,7 @@ def _no_jitter(ticks: int) -> int:
 
 
 ALONE = Settings(member=1, voters=(1,), jitter=_no_jitter)
-"""A group of one: it leads itself, and everything on its disk is committed."""
+"""The settings for a single member: it is always the leader, and everything on its disk is committed."""
 
 Send = Callable[[RaftWire], None]
 Done = list[tuple[Entry, Applied | None]]
@@ -56,7 +56,7 @@ Seen = Callable[[Ready, Done], None]
 
 
 def _to_nobody(message: RaftWire) -> None:
-    """A single member has nobody to send to."""
+    """Discards a message: a single member has no peers."""
 
 
 class Replica:
@@ -321,7 +321,8 @@ class Replica:
             self._incoming = None
             self.raft.step(install)
             if self.raft.log.mark == install.mark and self.raft.log.last == install.mark.index:
-                self._received = Received(install.mark, machine, incoming.chunks)  # else the log had its entries
+                # The core accepted the snapshot. It ignores a snapshot whose entries the log already has.
+                self._received = Received(install.mark, machine, incoming.chunks)
 
 
 def _stale(recovered: Recovered) -> bool:

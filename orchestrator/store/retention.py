@@ -14,7 +14,7 @@ COMPACT_MAX_SECONDS = 60.0
 STEP_RECORDS = 1024
 """Records removed by one command. That takes about a millisecond, during which the store does nothing else."""
 CATCH_UP_STEPS = 16
-"""Records beyond the limit are removed within about this many commands, however large new batches are."""
+"""Records beyond the limit are removed within about this many compaction commands, however fast new records arrive."""
 
 
 class Retention(msgspec.Struct, frozen=True):

@@ -17,7 +17,7 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 def since(machine: Machine, query: Since) -> SinceReply:
-    """The changes of a transaction are never split. Raises ``Unreadable``."""
+    """The next changes after the query's revision. A transaction is never split. Raises ``Unreadable``."""
     check_revision(machine, query.revision)
     if machine.revision - query.revision < query.least:
         return SinceReply(machine.revision, query.revision, _encode([]))

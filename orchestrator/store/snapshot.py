@@ -49,7 +49,10 @@ class Values(msgspec.Struct, frozen=True, array_like=True, tag=1):
 
 
 class Log(msgspec.Struct, frozen=True, array_like=True, tag=2):
-    """The changes since, in order: revision, milliseconds, and the change. A part that stayed the same is None."""
+    """The changes after the compacted revision, in order: revision, milliseconds, and the change.
+
+    A part that stayed the same is None.
+    """
 
     changes: list[tuple[int, int, Change]]
 

@@ -17,7 +17,10 @@ from zlib import crc32
 MAGIC = b"podium-snapshot\x01"
 END = 0xFFFFFFFF
 MAX_CHUNK_BYTES = 256 << 20
-"""Far above the size of any chunk, although a single value may be as large as the body of a request."""
+"""The largest chunk accepted in a file.
+
+It is far above any real chunk, even one with a value as large as a request body.
+"""
 _HEAD = Struct("<II")
 
 

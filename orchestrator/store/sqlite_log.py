@@ -46,7 +46,7 @@ STEP_CHUNKS = 2
 ROW_BYTES = 1 << 10
 """The cost of removing a small row, expressed in bytes."""
 LARGE = 1 << 62
-"""Larger than any write that is made on the caller's thread."""
+"""The default ``size`` of a write. It is so large that the write never runs on the caller's thread."""
 READ_ROWS = 256
 """Batches read at a time when the log is opened."""
 

@@ -102,7 +102,7 @@ class _CompactNow(Tell):
 
 
 class Store(Actor):
-    """``log`` is opened at the start and closed at the end of each incarnation."""
+    """The store's actor. It opens ``log`` each time it starts, and closes it each time it stops."""
 
     def __init__(
         self, log: Log, retention: Retention = DEFAULT_RETENTION, member: str = "local", group: Group | None = None
@@ -268,7 +268,7 @@ class Store(Actor):
         return self._read_now(query)
 
     async def _confirm(self) -> None:
-        """Returns when this member has applied everything that was answered before the call. Raises ``Refused``."""
+        """Returns when this member has applied every write acknowledged before the call. Raises ``Refused``."""
         self._catch_up()
         future: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         self._member.read(into(future))

@@ -46,7 +46,7 @@ def inspect(data: bytes | memoryview) -> Tail:
         raise Damaged("the write-ahead log's header", f"magic {MAGIC:08x}", f"{magic:08x}, pages of {page} bytes")
     import numpy as np
 
-    # Saves the time for space that was reserved and never written: frames of zeros are not valid.
+    # Skip the space that was reserved but never written, to save time: frames of zeros are invalid anyway.
     data = data[: max(used, _HEADER.size) + FRAME_HEADER_BYTES + page]
     words = np.dtype(">u4") if magic & 1 else np.dtype("<u4")
     header = np.frombuffer(data, words, 6).astype(np.uint32)

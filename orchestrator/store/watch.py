@@ -70,7 +70,7 @@ class Watcher:
         self.revision = revision
         """All events up to this revision were sent or are in ``waiting``."""
         self.waiting: deque[Event] | None = None
-        """None if nothing waits: an empty deque takes a kilobyte."""
+        """The events that are not sent yet. None instead of an empty deque, which would take a kilobyte."""
         self.audience: Audience[Watcher] | None = None
         self.end: WatchEnded | None = None
         """The final message, if the subscriber's mailbox has not accepted it yet."""

@@ -62,4 +62,4 @@ Wire = RaftWire | Forward | Placed | Confirm | Confirmed
 
 encode_wire = msgspec.msgpack.Encoder().encode
 decode_wire = msgspec.msgpack.Decoder(Wire).decode
-"""Raises ``msgspec.MsgspecError`` for bytes that no version of Podium sent."""
+"""Decodes a message from another member. Raises ``msgspec.MsgspecError`` for bytes that no version of Podium sent."""

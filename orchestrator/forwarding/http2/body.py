@@ -19,7 +19,7 @@ class Body:
         self._waiter: asyncio.Future[None] | None = None
         self._error: Exception | None = None
         self.ended = False
-        """Whether the peer has sent everything. Pieces may be left."""
+        """Whether the peer has sent the whole body. Unread chunks may remain in the buffer."""
         self.trailers: CIMultiDict[str] | None = None
 
     def feed(self, data: bytes) -> None:
@@ -32,7 +32,7 @@ class Body:
         self._wake()
 
     def fail(self, error: Exception) -> None:
-        """Raise ``error`` after the last piece."""
+        """Make the iterator raise ``error`` after the last buffered chunk."""
         if not self.ended:
             self._error = error
             self._wake()
@@ -42,7 +42,7 @@ class Body:
             self._waiter.set_result(None)
 
     def take(self) -> bytes:
-        """What has arrived and was not taken yet."""
+        """Remove and return the data that is buffered."""
         data = self._pieces.popleft() if len(self._pieces) == 1 else b"".join(self._pieces)
         self._pieces.clear()
         self._read(len(data))

@@ -19,10 +19,10 @@ from orchestrator.forwarding.http2.connection import Connection, Headers, Stream
 from orchestrator.forwarding.http2.errors import NotHttp2, StreamClosed
 
 ALIVE = {socket.TCP_KEEPIDLE: 10, socket.TCP_KEEPINTVL: 5, socket.TCP_KEEPCNT: 3, socket.TCP_USER_TIMEOUT: 20_000}
-"""Options of TCP that end the connection to a machine that is gone. Servers of gRPC refuse frequent PINGs."""
+"""TCP keepalive options, which detect a dead peer. HTTP/2 PINGs are not used: gRPC servers refuse frequent ones."""
 
 MAX_CONNECTIONS = 100
-"""How often a request that finds no free stream waits for another connection to the same server."""
+"""The maximum number of attempts that a request makes to get a connection with a free stream."""
 LAST_STREAM = 2**31 - 1
 
 Content = AsyncIterable[bytes] | bytes
@@ -76,7 +76,8 @@ class ClientConnection(Connection):
             self._closing.cancel()
 
     def data_received(self, data: bytes) -> None:
-        if not self.ready.done() and data.startswith(b"HTTP/1"):  # h2 would take this for the start of a long frame
+        # h2 would parse an HTTP/1 response as the start of a long frame.
+        if not self.ready.done() and data.startswith(b"HTTP/1"):
             self.ready.set_exception(NotHttp2("it does not speak HTTP/2"))
             self.transport.abort()
             return
@@ -149,7 +150,7 @@ async def _send(stream: Stream, content: Content) -> None:
 
 
 class Http2Client:
-    """Requests of all kinds share the connections to a server."""
+    """An HTTP/2 client. All requests to the same server share its connections."""
 
     def __init__(self, connect_seconds: float, keep_seconds: float) -> None:
         self._connect_seconds = connect_seconds

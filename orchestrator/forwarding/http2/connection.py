@@ -47,7 +47,10 @@ _LEFT_OUT = frozenset(name.lower() for name in (*HOP_BY_HOP, "Host"))
 
 
 class Frames(H2Connection):
-    """h2 ends the connection when the peer sends GOAWAY. Accepted streams go on, though (RFC 9113, section 6.8)."""
+    """The h2 state machine, changed so that accepted streams continue after the peer's GOAWAY (RFC 9113, section 6.8).
+
+    Unchanged, h2 would end the connection.
+    """
 
     def _receive_goaway_frame(self, frame: GoAwayFrame) -> tuple[list[Any], list[Event]]:
         event = ConnectionTerminated()
@@ -72,7 +75,7 @@ class Stream:
         self._waiter: asyncio.Future[None] | None = None
 
     def read(self, size: int) -> None:
-        """The user of ``body`` has taken these bytes."""
+        """Record that the reader of ``body`` has consumed ``size`` bytes, for flow control."""
         self._owed += size
         if self._owed >= STREAM_WINDOW // 2 and not self.body.ended and self.error is None:
             self.connection.widen(self._owed, self.number)
@@ -80,12 +83,12 @@ class Stream:
         self.connection.read(size)
 
     def wake(self) -> None:
-        """Let a sender see whether it may go on."""
+        """Wake a blocked ``send``, so that it checks again whether it can continue."""
         if self._waiter is not None and not self._waiter.done():
             self._waiter.set_result(None)
 
     def fail(self, code: int) -> None:
-        """The peer or the connection has ended the stream."""
+        """Record that the peer has ended the stream early, or that the connection has ended."""
         self._end(code)
         if self.on_fail is not None:
             self.on_fail()
@@ -131,7 +134,7 @@ class Stream:
             self.finish()
 
     def finish(self) -> None:
-        """This side has sent everything."""
+        """Record that this side has sent its whole message."""
         self.sent = True
         if self.body.ended:
             self.connection.forget(self)
@@ -147,7 +150,7 @@ class Stream:
 
 
 class Connection(asyncio.Protocol):
-    """``leaving``: no new streams are accepted, because one of the sides has sent GOAWAY."""
+    """An HTTP/2 connection. ``leaving`` is set once either side has sent GOAWAY: no new streams are accepted then."""
 
     client: ClassVar[bool]
 
@@ -233,12 +236,12 @@ class Connection(asyncio.Protocol):
         return made
 
     def forget(self, stream: Stream) -> None:
-        """The stream is over for both sides."""
+        """Remove a stream that has ended for both sides."""
         if self.streams.pop(stream.number, None) is not None:
             self.close_if_over()
 
     def widen(self, size: int, stream: int | None = None) -> None:
-        """Let the peer send ``size`` more bytes."""
+        """Increase the flow control window of a stream or of the connection by ``size`` bytes."""
         self.frames.increment_flow_control_window(size, stream)
         self.flush_soon(0)
 
@@ -260,7 +263,7 @@ class Connection(asyncio.Protocol):
             self.transport.close()
             return
         self._unfinished = 0 if events else self._unfinished + len(data)
-        if self._unfinished > MAX_UNFINISHED:  # h2 looks at the size of a frame when it has all of it
+        if self._unfinished > MAX_UNFINISHED:  # h2 checks the size of a frame only after buffering all of it.
             self.transport.abort()
             return
         self.flush()

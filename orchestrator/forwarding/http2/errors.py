@@ -19,5 +19,5 @@ class StreamClosed(ConnectionError):
 
     @property
     def is_repeatable(self) -> bool:
-        """Whether the server has not looked at the request."""
+        """Whether the request is safe to retry, because the server has not processed it."""
         return self.code == REFUSED

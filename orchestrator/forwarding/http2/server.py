@@ -1,4 +1,4 @@
-"""The server's side of HTTP/2: each request becomes one of aiohttp, so that handlers need not know the protocol."""
+"""The server side of HTTP/2. It converts each request to an aiohttp request, so handlers need not know the protocol."""
 
 from __future__ import annotations
 
@@ -28,9 +28,9 @@ LAST_STREAM = 2**31 - 1
 LEAVING = b"leaving."
 """The content of the PING whose answer shows that the client has seen a GOAWAY."""
 LEAVE_SECONDS = 5.0
-"""How long the answer may take. Some clients read nothing while they have no request."""
+"""How long to wait for the answer to the ``LEAVING`` PING. Some clients read nothing while they have no request."""
 MAX_TASKS = 2 * MAX_STREAMS
-"""Requests that are still running, those that the client has given up included."""
+"""The maximum number of running handlers per connection, including those whose requests the client has cancelled."""
 _target = re.compile(r"/[!-~\x80-\U0010ffff]*|\*").fullmatch
 _token = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+").fullmatch
 
@@ -57,8 +57,11 @@ class Exchange:
 
 
 class Writer(AbstractStreamWriter):
-    """Sends a response. Its headers wait for the end of the event loop's turn: a response without a body is one frame,
-    as clients of gRPC demand it of errors."""
+    """Sends a response.
+
+    The headers are held until the end of the event loop iteration, so that a response without a body is a single frame.
+    gRPC clients require that for errors.
+    """
 
     def __init__(self, exchange: Exchange) -> None:
         self._exchange = exchange
@@ -102,7 +105,7 @@ class ServerConnection(Connection):
     client: ClassVar[bool] = False
 
     def __init__(self, handle: Handle, connections: set[ServerConnection]) -> None:
-        """The connection is in ``connections`` while it is open."""
+        """The connection adds itself to ``connections`` for as long as it is open."""
         super().__init__()
         self._handle = handle
         self._connections = connections
@@ -151,7 +154,7 @@ class ServerConnection(Connection):
             self.transport.write(GoAwayFrame(0, last_stream_id=last).serialize())
 
     async def finish(self, seconds: float) -> None:
-        """Leave, and close after ``seconds`` at the latest."""
+        """Ask the client to use another connection, and close this one after ``seconds`` at the latest."""
         self.leave()
         if self._tasks:
             await asyncio.wait(self._tasks, timeout=seconds)
@@ -203,7 +206,7 @@ class ServerConnection(Connection):
 
 
 def _message(headers: Headers) -> RawRequestMessage | None:
-    """The request in the form of HTTP/1.1; None if it cannot be written so."""
+    """The request as an HTTP/1.1 message; None if HTTP/1.1 cannot express it."""
     special = {name: value.decode("utf-8", "surrogateescape") for name, value in headers if name.startswith(b":")}
     method, target = special.get(b":method", ""), special.get(b":path", "")
     if not _token(method) or not _target(target):

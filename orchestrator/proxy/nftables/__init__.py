@@ -1,4 +1,4 @@
-"""Rule sets of nftables in tables of this cluster's own.
+"""Manages the nftables tables that belong to this cluster.
 
 | module, in reading order | contents |
 |---|---|

@@ -1,6 +1,7 @@
 """Ends UDP flows that the kernel still sends to an endpoint which its Service has lost.
 
-A translation is chosen with the first packet of a flow, and a client that keeps its port would never get another one.
+The kernel chooses the endpoint at the first packet of a flow, so a client that keeps its source port would never reach
+another endpoint.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from orchestrator.proxy.portals import Endpoint, Front
 
 
 async def end_flows(lost: Iterable[tuple[Front, Endpoint]]) -> None:
-    """Raises ``OSError`` if the kernel refuses."""
+    """Delete the conntrack entries of the flows to these endpoints. Raises ``OSError`` if the kernel refuses."""
     await asyncio.to_thread(_end_flows, lost)
 
 

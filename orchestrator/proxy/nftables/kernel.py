@@ -1,4 +1,4 @@
-"""Loads rules into the kernel with the library of the program ``nft``, or else with the program."""
+"""Loads rules into the kernel with libnftables, or with the ``nft`` program if the library is unavailable."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from orchestrator.proxy.nftables.ruleset import Ruleset, changes, replacement
 
 PROGRAM = "nft"
 MARKS = "nftables"
-"""The directory, in the data directory, with a file for each table in the kernel. They outlive a killed daemon."""
+"""The subdirectory of the data directory with a marker file for each kernel table. Tables outlive a killed daemon."""
 
 Load = Callable[[str], Awaitable[None]]
 """Executes commands as one transaction: all or none. Raises ``RulesError``."""
@@ -55,14 +55,14 @@ async def _run(commands: str) -> None:
 
 
 class Table:
-    """One table of this cluster. ``data_dir`` remembers that it exists."""
+    """One nftables table of this cluster. A marker file in ``data_dir`` records that the table exists."""
 
     def __init__(self, name: str, data_dir: Path, load: Load = load) -> None:
         self.name = f"inet {name}"
         self._mark = data_dir / MARKS / name
         self._load = load
         self._held: Ruleset | None = None
-        """The content of the table. None: unknown, it may be that of an earlier daemon."""
+        """The content of the table. None if unknown: an earlier daemon may have left content in it."""
 
     async def put(self, wanted: Ruleset) -> None:
         """Make ``wanted`` the content; an empty one removes the table. Raises ``RulesError``, and then the content is

@@ -15,11 +15,15 @@ class Loader:
     def __init__(self) -> None:
         self._process: subprocess.Popen[bytes] | None = None
         self._ended = False
-        """There is no library, or it has failed. The program ``nft`` takes its place."""
+        """Whether libnftables is missing or its worker process has failed. The ``nft`` program is used instead."""
         self._lock = Lock()
 
     def execute(self, commands: str) -> str | None:
-        """Why the commands were refused, or "". None: the process has ended, and may have executed them before."""
+        """Run the commands in the worker process.
+
+        Returns the error, or "" on success. Returns None if the worker has exited; it may have run the commands before
+        that.
+        """
         with self._lock:
             if self._ended:
                 return None
@@ -29,7 +33,8 @@ class Loader:
                     stdin=subprocess.PIPE,
                     stdout=subprocess.PIPE,
                     stderr=subprocess.DEVNULL,
-                    start_new_session=True,  # a Ctrl-C is for the daemon, which then removes its rules
+                    # Ctrl-C must reach only the daemon, which still needs the worker to remove its rules.
+                    start_new_session=True,
                 )
             process = self._process
             assert process.stdin is not None

@@ -48,7 +48,7 @@ def send(descriptor: int, text: bytes) -> None:
 
 
 def receive(descriptor: int) -> bytes | None:
-    """None: the other side has ended."""
+    """Read one message. Returns None if the other side has closed the pipe."""
     size = _read(descriptor, LENGTH)
     return None if size is None else _read(descriptor, int.from_bytes(size, "big"))
 

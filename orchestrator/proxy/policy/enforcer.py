@@ -1,6 +1,6 @@
 """The actor that enforces NetworkPolicies: it watches policies, and pods and namespaces once there is a policy.
 
-What computes the rules is imported with the first policy.
+The modules that compute the rules are imported when the first policy appears.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ RETRY_SECONDS = 5.0
 STARTING_SECONDS = 5.0
 """How long a starting pod may be unknown to the cache, which may be behind the kubelet's."""
 CHANGED = ("changed",)
-"""All changes have one key, because each may concern every rule."""
+"""The single work queue key for all changes, because each change may affect every rule."""
 
 
 class Filter(Protocol):
@@ -46,11 +46,14 @@ class Sync(Tell):
 
 
 class Retry(Tell):
-    """Load the rules that were refused again."""
+    """Try again to load the rules that the kernel refused."""
 
 
 class Enforcer(Actor):
-    """One per machine. The rules stay in place when the actor stops, because the pods may go on without it."""
+    """The actor that enforces NetworkPolicies, one per machine.
+
+    The rules stay in place when the actor stops, because the pods may go on without it.
+    """
 
     def __init__(self, informers: Informers, recorder: Recorder, filter_: Filter) -> None:
         self._informers = informers

@@ -30,7 +30,7 @@ class Pod(msgspec.Struct, frozen=True):
 
 
 def pod_of(view: View) -> Pod | None:
-    """None for a pod without a network of its own: one that has ended, has no address yet, or shares the node's."""
+    """The pod's data for the rules; None if the pod has ended, has no address yet, or uses the host network."""
     status = view.status
     spec = view.spec
     if spec.get("hostNetwork") or status.get("phase") in ENDED:

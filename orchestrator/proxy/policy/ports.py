@@ -1,4 +1,4 @@
-"""The matches of a policy rule's ports. Pure."""
+"""Converts the ports of a NetworkPolicy rule to nftables match expressions. Pure."""
 
 from __future__ import annotations
 

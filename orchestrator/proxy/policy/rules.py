@@ -23,7 +23,7 @@ from orchestrator.proxy.policy.peers import Population, networks
 from orchestrator.proxy.policy.pod import Pod
 
 MAX_NAME = 200
-"""Longer names of chains get a digest in place of their end; the kernel allows 255 characters."""
+"""A longer chain name is cut to this length, and a digest is appended. The kernel allows 255 characters."""
 KEYWORDS = {4: "ip", 6: "ip6"}
 TYPES = {4: "ipv4_addr", 6: "ipv6_addr"}
 ESTABLISHED = "ct state established,related accept"
@@ -34,7 +34,7 @@ NEIGHBOURS = (
 """For IPv6: pods may ask for each other's hardware address, as they do by ARP with IPv4. They do not talk to link-local
 addresses, which no policy names."""
 PRIORITIES = {"Egress": -12, "Ingress": -11}
-"""Before the filters of other programs (0)."""
+"""The hook priorities of the base chains. They run before the filters of other programs, which have priority 0."""
 
 
 class Policy(msgspec.Struct, frozen=True):
@@ -135,7 +135,10 @@ class _Compilation:
                 yield f"{KEYWORDS[each]} daddr . meta l4proto . th dport @{self._named(each, protocol, port)}"
 
     def _named(self, version: int, protocol: str, port: str) -> str:
-        """The set of all pods that have a port of this name, with its number: it differs between pods."""
+        """The name of the nftables set for a named port.
+
+        The set holds each pod's address with that pod's number for the port, because the number differs between pods.
+        """
         name = f"port{version}/{protocol.lower()}/{port}"
         if name not in self._lookups:
             elements = (

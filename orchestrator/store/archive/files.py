@@ -35,11 +35,11 @@ STATE_PART = 4
 
 
 class NotKept(Exception):
-    """The requested moment is not recorded."""
+    """The requested revision or time is not in the recorded history."""
 
 
 class TooSmall(Exception):
-    """There is too little room for the state."""
+    """The size limit of the recorded history is too small for a copy of the store's state."""
 
 
 class Files:

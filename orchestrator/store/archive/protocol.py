@@ -10,7 +10,7 @@ import msgspec
 from actors import Ask
 
 NOT_KEPT = "not kept"
-"""The code of ``Refused`` for a moment that is not recorded. The message says what is recorded."""
+"""The code of ``Refused`` for a revision or time that is not recorded. The message says what is recorded."""
 UNUSABLE = "unusable"
 """The code of ``Refused`` if the files cannot be read. The message says why."""
 

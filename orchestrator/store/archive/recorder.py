@@ -36,7 +36,7 @@ from orchestrator.store.protocol import (
 from orchestrator.store.sealing import load_keys
 
 LOOK_SECONDS = 0.25
-"""How often the recorder asks for changes. The store keeps the last thousand ready to be sent."""
+"""How often the recorder asks for changes. The store keeps its last thousand changes uncompressed."""
 LEAST_CHANGES = 256
 """Fewer changes than this are fetched only after ``FLUSH_SECONDS``, so that an idle cluster hardly writes."""
 FLUSH_SECONDS = 30.0
@@ -81,7 +81,7 @@ class Recorder(Actor):
         self.context.task(self._record(), "record")
 
     async def stop(self, exit: Exit) -> None:
-        """The changes since the last batch are fetched after the next start."""
+        """Stop without a last fetch: the changes since the last batch are fetched after the next start."""
         await self._with_files(self._files.close)
 
     async def receive(self, message: Any) -> Any:
@@ -128,7 +128,7 @@ class Recorder(Actor):
 
     async def _resume(self) -> None:
         """Continue the recorded history, or begin one."""
-        await self._ask(Get([]))  # a member of several may have to catch up first
+        await self._ask(Get([]))  # In a replicated store, this read makes the member catch up with the leader first.
         status: StatusReply = await self._ask(StoreStatus())
         through = self._files.through
         if not through:

@@ -51,7 +51,7 @@ class Segment:
 
     @classmethod
     def create(cls, path: Path, blocks: Blocks, revision: int, at: int) -> Segment:
-        """A new file, to which the state has to be added. ``complete`` ends that."""
+        """Create a segment file. The caller then adds the state with ``add_state`` and calls ``complete``."""
         path.touch(mode=0o600)
         made = cls(path, blocks)
         made.revision = made.through = revision
@@ -112,7 +112,7 @@ class Segment:
     # Writing
 
     def add_state(self, values: Sequence[Value]) -> None:
-        """The next values of the state, in order of their keys."""
+        """Adds the next values of the initial state, in order of their keys."""
         first = values[0].key
         changes = [Committed(value.mod_revision, 0, False, b"", value) for value in values]
         data = self._blocks.pack(changes, _chunk_place(first))

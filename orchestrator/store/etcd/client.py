@@ -13,7 +13,10 @@ from orchestrator.store.etcd.connections import CONNECT_SECONDS, Connections, No
 
 CALL_SECONDS = 10.0
 UNDECIDED = frozenset((1, 4, 14))
-"""The gRPC codes Canceled, DeadlineExceeded and Unavailable, as after a change of the leader. The call may succeed."""
+"""The gRPC codes Canceled, DeadlineExceeded and Unavailable, as after a change of the leader.
+
+The call's outcome is unknown.
+"""
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
 NO_LEASE = "etcdserver: requested lease not found"

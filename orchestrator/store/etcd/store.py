@@ -228,7 +228,10 @@ class EtcdStore(Actor):
                 attempt += 1
 
     async def _fill(self, revision: int) -> None:
-        """Fills the mirror with etcd's state at its oldest revision, which may be compacted before the last page."""
+        """Fills the mirror with etcd's state at its oldest revision.
+
+        Gives up if etcd compacts that revision meanwhile.
+        """
         values: list[Value] = []
         key = self._prefix
         while True:
@@ -237,7 +240,7 @@ class EtcdStore(Actor):
                 answer = await self._client.call("kv/range", body, safe=True)
             except EtcdRefused as error:
                 if error.message == COMPACTED:
-                    return  # the watch reports at which revision to begin instead
+                    return  # The watch then fails too, and reports the oldest revision that etcd still has.
                 raise
             values += [value_of(kv, self._prefix) for kv in answer.get("kvs", [])]
             if not answer.get("more"):
@@ -258,14 +261,17 @@ class EtcdStore(Actor):
             self._watches.publish(held, self._mirror.machine.revision)
 
     async def _barrier(self) -> None:
-        """Returns when the mirror has everything that was answered before the call."""
+        """Returns when the mirror contains every write that etcd acknowledged before this call."""
         future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._barriers.append(future)
         self._barrier_due.set()
         await self._mirror.reached(await future)
 
     async def _ask_barriers(self) -> None:
-        """All callers that wait when a request is sent share its answer. Later ones wait for the next."""
+        """Asks etcd for its revision, once for all callers of ``_barrier`` that wait.
+
+        Later callers share the next request.
+        """
         while True:
             await self._barrier_due.wait()
             self._barrier_due.clear()
@@ -319,7 +325,7 @@ class EtcdStore(Actor):
         try:
             await self._client.call("kv/compaction", {"revision": str(revision + FIRST_REVISION)})
         except EtcdRefused as error:
-            if error.message != COMPACTED:  # another control plane was faster
+            if error.message != COMPACTED:  # COMPACTED means that another control plane has compacted first.
                 raise
         self._mirror.machine.history.compact(revision)
         return CompactReply(self._mirror.machine.history.compacted)

@@ -10,7 +10,7 @@ import msgspec
 from orchestrator.store.protocol import Parts, Value
 
 FIRST_REVISION = 1
-"""An empty etcd has revision 1, an empty store 0. All revisions differ by this."""
+"""An empty etcd has revision 1, an empty store 0. So etcd's revisions are the store's plus this offset."""
 DEFAULT_PREFIX = "podium/"
 REQUESTS = "podium-requests/"
 """The prefix of stored replies to proposals that may be retried. Each expires with a lease of a minute."""
@@ -31,7 +31,7 @@ def encode(parts: Parts, fields: dict[str, str], cause: bytes) -> str:
 
 
 def decode(data: bytes) -> Stored:
-    """A value that another program wrote has a single part."""
+    """Decodes a value from etcd. A value that another program wrote becomes a single part."""
     try:
         return _decoder.decode(data)
     except (msgspec.MsgspecError, UnicodeDecodeError):

@@ -51,7 +51,7 @@ class Transactions:
         raise Refused("busy", "the keys of the transaction change faster than they can be read: try again")
 
     async def _try(self, txn: Txn, known: dict[str, Value | None]) -> TxnReply | None:
-        """Returns None if the known value of a key was outdated; ``known`` is then corrected."""
+        """Makes one attempt at the transaction. If a value in ``known`` was outdated, corrects it and returns None."""
         body = self._body(txn, known)
         try:
             answer = await self._client.call("kv/txn", body)
@@ -74,7 +74,11 @@ class Transactions:
         return self._explain(changes, responses, revision, known)
 
     def _body(self, txn: Txn, known: dict[str, Value | None]) -> Json:
-        """Nests three transactions: known values are current, then the compares, then the changes' conditions."""
+        """Builds three nested transactions.
+
+        The outer one checks that the ``known`` values are current, the middle one evaluates the compares, and the inner
+        one checks the conditions of the changes.
+        """
         values = [compare for compare in txn.compares if compare.target is Target.VALUE]
         pins = [self._stands(compare.key, known) for compare in values]
         pinned = [writing.read(Change(compare.key, None), self._prefix) for compare in values]

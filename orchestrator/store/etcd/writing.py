@@ -73,7 +73,7 @@ def native(compare: Compare, prefix: str) -> Json:
     if compare.target in (Target.MOD_REVISION, Target.CREATE_REVISION) and operand > 0:
         operand += FIRST_REVISION
     elif compare.target in (Target.MOD_REVISION, Target.CREATE_REVISION) and operand == 0 and relation is Relation.LESS:
-        operand = -1  # nothing is less than a missing key
+        operand = -1  # A missing key counts as 0, and no revision is less than that.
     return {
         "key": b64(prefix + compare.key),
         "target": NAMES[compare.target],
@@ -83,7 +83,10 @@ def native(compare: Compare, prefix: str) -> Json:
 
 
 def explained(change: Change, found: Value | None) -> Result | None:
-    """Why ``change`` is impossible over the value ``found``. None if only the known value was outdated."""
+    """Why ``change`` is refused, given the key's current value ``found``.
+
+    None if only the mirror's value was outdated.
+    """
     revision = found.mod_revision if found is not None else 0
     if change.expect is not None and change.expect != revision:
         return Result(Outcome.CONFLICT, revision)

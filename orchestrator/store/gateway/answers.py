@@ -10,7 +10,7 @@ from typing import Any
 from orchestrator.store.protocol import Value
 
 FIRST_REVISION = 1
-"""An empty etcd has revision 1, an empty store 0. All revisions differ by this."""
+"""An empty etcd has revision 1, an empty store 0. So etcd's revisions are the store's plus this offset."""
 
 Json = dict[str, Any]
 

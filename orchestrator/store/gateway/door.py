@@ -46,7 +46,7 @@ BACKLOG = 1_024
 MAX_SOCKET_PATH = 107
 """The longest path of a socket file in bytes (``sockaddr_un``)."""
 HEALTH_SECONDS = 5.0
-"""How long a read may take in a healthy store. Without a majority none is answered."""
+"""The timeout of the health check's read. A store without a majority answers no read."""
 PUT = b"/v3/kv/put"
 Handler = Callable[[Any], Awaitable[Json]]
 

@@ -44,12 +44,12 @@ SORT_TARGETS = ("KEY", "VERSION", "CREATE", "MOD", "VALUE")
 MAX_BATCH = 512
 """Puts in one batch. This limits how long the store is busy with it."""
 PUMPS = 2
-"""Batches pending at a time: one is being written to disk, and the other waits behind it."""
+"""The maximum number of pending batches: one is being written to disk, and the other waits behind it."""
 OVERLAP = 32
 """A second batch is sent only if this many puts wait. Fewer puts wait for the first batch and share the next fsync."""
 MAX_EXPECTED = 64
 MAX_TURNS = 16
-"""Turns of the event loop, some 10 µs each, in which the clients of the last batch may send their next puts."""
+"""The maximum number of event loop iterations (some 10 µs each) to wait for more puts from the last batch's clients."""
 ASK_SECONDS = 30.0
 BEFORE_ALL = -1
 """Stands for the revision of the empty store in a read, because revision 0 means the current one."""
@@ -86,7 +86,7 @@ class Puts:
         while True:
             await self._wake.wait()
             if not self._due():
-                # The other pump was woken by the same put, and has taken it.
+                # The same put woke the other ``pump`` task, which has already taken it.
                 self._wake.clear()
                 continue
             self._under_way += 1

@@ -33,7 +33,7 @@ class Leases:
         return {"header": await self._now()}
 
     async def keep_alive(self, request: LeaseRequest) -> Json:
-        """A lease that does not exist has no time to live left, which is not an error in etcd."""
+        """Renews a lease. As in etcd, a missing lease is not an error: the answer has a time to live of 0."""
         left = 0
         try:
             left = int((await self._store.ask(LeaseKeepAlive(request.ID), ASK_SECONDS)).ttl_seconds)

@@ -101,7 +101,7 @@ class Maintenance:
         return {"header": self._header.at((await self._status()).revision)}
 
     async def defragment(self) -> Json:
-        """Nothing to do: the log's own snapshots rewrite it."""
+        """Does nothing, because the store already rewrites its log whenever it takes a snapshot."""
         return {"header": self._header.at((await self._status()).revision)}
 
     async def snapshot(self, request: Request) -> None:

@@ -68,7 +68,10 @@ def _common(one: str, other: str) -> str:
 
 
 def span(key: bytes, end: bytes) -> Span:
-    """Raises ``GatewayError`` for an empty key, and for one that is not UTF-8: the store's keys are text."""
+    """Converts a key range of etcd.
+
+    Raises ``GatewayError`` for a key that is empty or not UTF-8: the store's keys are text.
+    """
     if not key:
         raise GatewayError(INVALID_ARGUMENT, KEY_MISSING)
     if not end:
@@ -78,7 +81,11 @@ def span(key: bytes, end: bytes) -> Span:
 
 
 def text(key: bytes) -> str:
-    """Raises ``GatewayError``, also for U+10FFFF: it is not a character, and marks the end of ranges in the store."""
+    """Decodes a key as UTF-8.
+
+    Raises ``GatewayError`` for invalid bytes, and for U+10FFFF, which is not a character and marks the end of ranges in
+    the store.
+    """
     try:
         made = key.decode()
     except UnicodeDecodeError:

@@ -83,7 +83,7 @@ class Transactions:
         return {**deleted, "header": answer["header"]}
 
     async def put(self, request: PutRequest) -> Json:
-        """A put that depends on the current value."""
+        """Runs a put that depends on the key's current value, as a transaction."""
         answer = await self.txn(TxnRequest(success=[RequestOp(request_put=request)]))
         return {**answer["responses"][0]["response_put"], "header": answer["header"]}
 
@@ -109,7 +109,10 @@ class Transactions:
         return {"header": header, **pruned(succeeded=reply.succeeded, responses=responses)}
 
     async def _worked_out(self, request: TxnRequest) -> Json | None:
-        """Returns None if the store's revision has changed meanwhile."""
+        """Evaluates a transaction here and commits its writes.
+
+        Returns None if the store's revision changed meanwhile.
+        """
         # The revision is not read from the status, because this member's copy may lack changes that another member has
         # acknowledged.
         revision = (await self._store.ask(Get([]), ASK_SECONDS)).revision
@@ -161,7 +164,7 @@ class _Work:
     async def _values(self, key: bytes, end: bytes) -> list[Value]:
         """The values in a range, with the transaction's own writes so far."""
         wanted = span(key, end)
-        # A read at revision 0, that of an empty store, means "now". The guard checks that nothing has changed.
+        # For an empty store this reads at revision 0, which means "now". The commit checks that nothing has changed.
         values, _, _ = await self._reader.values(wanted, self._at)
         found: dict[str, Value | None] = {value.key: value for value in values}
         found.update((name, value) for name, value in self._overlay.items() if wanted.holds(name))
