@@ -1,4 +1,4 @@
-"""Ends work whose result nobody waits for any more."""
+"""Cancels work when nobody waits for its result any more."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The message types that an actor's ``receive`` is annotated with, so that others are refused instead of lost."""
+"""Finds the message types in the annotation of an actor's ``receive``, so that other types are refused, not lost."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def annotated_types(receive: Any) -> list[type] | None:
         return None
     try:
         hint = get_type_hints(receive).get(code.co_varnames[1])
-    except Exception:  # Names that only a type checker knows, or types that cannot be evaluated
+    except Exception:  # The annotation cannot be evaluated, or uses a name that only type checkers know.
         return None
     hint = getattr(hint, "__value__", hint)  # Resolves an alias declared with ``type``.
     hints = get_args(hint) if get_origin(hint) in (Union, UnionType) else (hint,)

@@ -20,7 +20,7 @@ class Actor:
 
     context: Context
     _starts = False
-    """Whether the class defines ``start``, which is skipped otherwise. Set when a system first creates an instance."""
+    """Whether the class defines ``start``; if not, the call is skipped. Set when a system first creates an instance."""
 
     async def start(self) -> None:
         """Called once, before the first message is handled."""
@@ -28,8 +28,8 @@ class Actor:
     async def receive(self, message: Any) -> Any:
         """Handle one message. The return value is the reply to an ``Ask``.
 
-        A message whose type is not in the annotation of ``message`` becomes a dead letter and is refused to its asker.
-        To reject any other message in the same way, use ``return await super().receive(message)``.
+        A message whose type is not in the annotation of ``message`` becomes a dead letter and its asker gets
+        ``Refused``. To reject any other message in the same way, use ``return await super().receive(message)``.
         """
         raise Refused(UNHANDLED, f"{type(self).__qualname__} has no case for {type(message).__qualname__}")
 
@@ -49,5 +49,5 @@ class Actor:
         return False
 
     def _overrides(self, hook: str) -> bool:
-        """Whether the subclass defines ``hook``, which is skipped otherwise."""
+        """Whether the subclass overrides ``hook``; if not, the call is skipped."""
         return getattr(type(self), hook) is not getattr(Actor, hook)

@@ -92,7 +92,8 @@ class Asks:
             if deadlines.timer is not None:
                 deadlines.timer.cancel()
         self._deadlines.clear()
-        self._most_shared = 0  # A shared timer created after the stop would outlive its ask.
+        # ``close`` cancels only unshared timers, so asks made after the system stops each get their own.
+        self._most_shared = 0
 
     def _new_deadlines(self, seconds: float) -> Deadlines:
         deadlines = Deadlines(seconds, len(self._deadlines) < self._most_shared)

@@ -60,8 +60,8 @@ class BlockingPool(Actor):
     """Runs at most ``workers`` functions at once. Replies with the result, or refuses with "crashed" if it raises.
 
     At most ``later`` jobs (an option of the pool's own spec, default 256) can be unfinished; beyond that the pool
-    handles no further messages and its mailbox's policy applies. A job whose asker no longer waits is not started, and
-    a running job is abandoned then.
+    handles no further messages and its mailbox's policy applies. A job whose asker no longer waits is not started, or
+    is abandoned if it is already running.
     """
 
     def __init__(self, workers: int = WORKERS, where: Where = Where.THREAD) -> None:
@@ -89,10 +89,10 @@ class BlockingPool(Actor):
         with scope:
             if self._where is Where.THREAD:
                 return await asyncio.get_running_loop().run_in_executor(self._threads, function, *args)
-            from anyio import to_process  # rarely needed, and the import takes 15 ms
+            from anyio import to_process  # Imported late: it is rarely needed and takes 15 ms.
 
             return await to_process.run_sync(function, *args, cancellable=True, limiter=self._processes)
-        return ELSEWHERE  # The asker times out by itself; a refusal might arrive just before.
+        return ELSEWHERE  # Send no reply: a refusal could arrive just before the asker's own timeout.
 
     async def stop(self, exit: Exit) -> None:
         self._threads.shutdown(wait=False, cancel_futures=True)

@@ -42,10 +42,10 @@ class State(Enum):
 STARTING, RUNNING, ENDED, STOPPING, DEAD = State
 
 NO_ENVELOPES: dict[type[Message], bytes] = {}
-"""Shared by actors that have sent no message."""
+"""An empty envelope cache, shared by all actors that have not sent a message yet."""
 
 Signal = Callable[["Cell"], Any]
-"""Handled before all queued messages: called with the cell; a returned awaitable is awaited."""
+"""A callback that runs before all queued messages. It gets the cell; if it returns an awaitable, that is awaited."""
 
 
 class Watcher(Protocol):
@@ -144,11 +144,11 @@ class Cell:
         self.ref: Ref[Any] = Ref(system, path, self)
         # Life cycle, written by this module only
         self.state = ENDED
-        self.exit: Exit | None = None  # how the instance ended, or must end after its start
-        self.closed = False  # accepts no more messages
-        self.scheduled = True  # in the ready queue, or must not be put there
+        self.exit: Exit | None = None  # how the instance ended, or will end as soon as it has started
+        self.closed = False  # whether the actor rejects new messages
+        self.scheduled = True  # True if the actor is in the ready queue, or must not be put there
         self.interrupted = False  # a signal, a pause or the instance's end must be handled before the next message
-        self.stop_ordered = False  # not restarted any more
+        self.stop_ordered = False  # whether a stop was ordered, which rules out restarts
         self.started = 0.0
         self.dead: asyncio.Future[None] | None = None
         self.handler_ended: asyncio.Future[None] | None = None
@@ -156,12 +156,12 @@ class Cell:
         self.signals: deque[Signal] | None = None
         self.watchers: dict[Watcher, None] | None = None
         # The running handler, written by ``worker`` and ``current``; ``asking`` and ``asked`` by the waiting code
-        self.worker: asyncio.Task[Any] | None = None  # the task that runs it
+        self.worker: asyncio.Task[Any] | None = None  # the task that runs the handler
         self.frame: Frame | None = None  # the frame being handled
         self.trace: Trace | None = None
         self.asking: Cell | Ref[Any] | None = None  # the actor that the handler waits for; a Ref if remote
-        self.held: Ref[Any] | None = None  # the actor for which it waits between handlers, see ``pause``
-        self.asked = 0  # the correlation ID of the ask for which it waits
+        self.held: Ref[Any] | None = None  # the actor that this actor waits for while paused, see ``pause``
+        self.asked = 0  # the correlation ID of the ask that the handler waits for
         self.cancelled = False  # by the library
         # The instance and what it owns, written by the modules that manage them
         self.actor: Instance | None = None
@@ -169,7 +169,7 @@ class Cell:
         self.routes: Routes  # how to decode each message type that the instance accepts
         self.keeper: Children | None = None
         self.links: dict[Linked, None] | None = None
-        self.tasks: dict[asyncio.Future[Any], bool] | None = None  # True: a drain waits for this task
+        self.tasks: dict[asyncio.Future[Any], bool] | None = None  # the value says whether a drain waits for the task
         self.timers: dict[Handle, None] | None = None
         self.silence: IdleTimer | None = None
         self.source: random.Random | None = None
@@ -180,7 +180,7 @@ class Cell:
         self.crashes = 0
         self.handled = 0
         self.busy = 0.0
-        self.last_active = 0.0  # when it last finished a batch of messages
+        self.last_active = 0.0  # when the actor last finished a batch of messages
 
     # Life cycle
 
@@ -276,10 +276,10 @@ class Cell:
         """The start of the next instance failed, which counts as a crash after a lifetime of 0 seconds."""
         self.crashes += 1
         self.system.crashes += 1
-        if self.state is STARTING:  # otherwise it was stopped meanwhile
+        if self.state is STARTING:  # In any other state the actor was stopped during the start.
             self.become_ended()
             self.exit = exit_
-        self.notify_watchers(exit_, True)  # watchers that were added during the failed start
+        self.notify_watchers(exit_, True)  # Watchers may have been added during the failed start.
         self.started = self.system.clock.monotonic()
 
     def give_up(self, exit_: Exit) -> None:
@@ -348,7 +348,7 @@ class Cell:
             self.worker.cancel()
 
     def begin_reply(self) -> None:
-        """A ``later`` reply is pending. At the limit the actor handles no messages until one is sent."""
+        """Count a pending ``later`` reply. At the limit, the actor handles no messages until one is sent."""
         self.pending_replies += 1
         if self.pending_replies >= self.spec.later:
             self.interrupted = True
@@ -431,7 +431,10 @@ class Cell:
         return verdict is not frame
 
     def wait_for_room(self, frame: Frame, urgent: bool, room: Any, asker: Any) -> None:
-        """Queue a message from another node for room. ``room`` is completed like a future, without a task."""
+        """Let a message from another node wait for room in the mailbox.
+
+        ``room`` is completed like a future, so no task has to wait for it.
+        """
         if self.system.tap is not None:
             self.system.observe(self.path, frame)
         if self.box.check is not None:

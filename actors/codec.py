@@ -44,7 +44,7 @@ class Address:
 
     @property
     def address(self) -> bytes:
-        """Node, slash and path in UTF-8."""
+        """The address as UTF-8 bytes: the node's name, a slash and the actor's path."""
         raise NotImplementedError
 
 
@@ -77,7 +77,7 @@ class Header(msgspec.Struct, frozen=True):
 
 
 class Codec:
-    """Encodes and decodes the frames of one system. ``bind`` makes its refs from path and node."""
+    """Encodes and decodes the frames of one system. ``bind`` creates a ref from a decoded path and node."""
 
     encoder: Callable[[msgspec.msgpack.Encoder], Callable[[Any], bytes]] = attrgetter("encode")
     """Returns the function that encodes bodies."""
@@ -151,7 +151,7 @@ class Codec:
         """The first field whose type cannot be decoded, or "" if all can."""
         try:
             fields = msgspec.structs.fields(cls)
-        except NameError as error:  # A type that was imported for type checkers only
+        except NameError as error:  # A field's type was imported for type checkers only.
             hints = [hint for base in cls.__mro__ for hint in inspect.get_annotations(base).items()]
             return next((name for name, hint in hints if str(error.name) in str(hint)), "")
         for field in fields:
@@ -261,7 +261,7 @@ def _failing(error: Exception) -> Callable[[bytes], Any]:
 
 
 class TurnCame(Exception):
-    """Raised in place of decoding a ``Turn``, so that other messages need no check."""
+    """Raised by the decoder of a ``Turn`` message, so that the receive loop needs no check for that type."""
 
 
 def _take_turn(body: bytes) -> Any:

@@ -1,8 +1,8 @@
 """Uses the compiled part of the library, the extension module ``native``, where the installation has one.
 
-A wheel contains it if it was built with a C compiler. The functions of ``native.c`` take the usual path of a message,
-and leave everything else to the Python code, so that both behave alike. ``PODIUM_PURE=1`` in the environment turns it
-off.
+A wheel contains it if it was built with a C compiler. The functions of ``native.c`` implement the common case of
+message delivery, and call the Python code for all other cases, so that behaviour is the same with and without the
+extension. ``PODIUM_PURE=1`` in the environment turns it off.
 """
 
 from __future__ import annotations
@@ -96,7 +96,7 @@ def resumed(handler: Coroutine[Any, Any, Any], awaited: Any) -> Generator[Any, A
         except StopIteration as end:
             return end.value
         finally:
-            thrown = None  # Its traceback refers to this frame.
+            thrown = None  # Avoids a reference cycle: the exception's traceback refers to this frame.
 
 
 def _encoder(encoder: msgspec.msgpack.Encoder) -> Any:

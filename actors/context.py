@@ -105,7 +105,7 @@ class Context:
 
     @property
     def cause(self) -> Trace | None:
-        """The trace attached to messages sent from here. By default that of the message being handled."""
+        """The trace attached to messages sent from here. By default it is the trace of the message being handled."""
         return current.current_cause()
 
     @cause.setter
@@ -155,7 +155,7 @@ class Context:
         return Later(reply, name, None, while_asked)
 
     def while_asked(self) -> AbstractAsyncContextManager[None]:
-        """``async with self.context.while_asked():`` cancels its block when the asker does not wait any more.
+        """``async with self.context.while_asked():`` cancels its block when the asker stops waiting.
 
         The block then raises ``Refused("abandoned")``, so that the actor continues. In the handler of a tell, the block
         is never cancelled.

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 actor: ContextVar[Cell | None] = ContextVar("actors.current.actor", default=None)
 """The actor whose handler, hook or owned task is running. Tasks that it starts inherit the value."""
 cause: ContextVar[Trace | None] = ContextVar("actors.current.cause", default=None)
-"""The trace in owned tasks and outside of actors. Handlers share worker tasks, so theirs is stored in the cell."""
+"""The trace in owned tasks and outside of actors. Handlers share worker tasks, so their trace is in the cell."""
 
 
 def handling(cell: Cell) -> bool:

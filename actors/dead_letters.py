@@ -21,8 +21,8 @@ LOG_WINDOW_SECONDS = 10.0
 class DeadLetter(msgspec.Struct, frozen=True):
     """A message that was not handled.
 
-    ``reason``: missing, stopped, dropped, full (not taken), undecodable, unknown type, expired, late; "disconnected"
-    for another node.
+    ``reason`` is "missing", "stopped", "dropped", "full" (the mailbox had no room), "undecodable", "unknown type",
+    "expired" or "late". A message for another node can also have the reason "disconnected".
     """
 
     header: Header
@@ -45,7 +45,7 @@ class DeadLetters:
         self._window_ends = 0.0
         self._logged = 0
         self.logging = False
-        """Off while the system stops, when messages to stopped actors are normal."""
+        """Whether dead letters are logged. False during shutdown, when messages to stopped actors are normal."""
         self.counts: Counter[str] = Counter()
 
     def subscribe(self, function: Callable[[DeadLetter], object]) -> Callable[[], None]:

@@ -1,6 +1,6 @@
 """Waits until actors have finished the work that they were given, so that a stop loses none of it.
 
-It looks at the actors from time to time, because counting their work would slow down every message.
+The drain polls the actors, because counting their work would slow down every message.
 """
 
 from __future__ import annotations
@@ -48,7 +48,8 @@ async def drain(top: Cell, seconds: float, goes_on: Callable[[], bool] = lambda:
 def has_work(cell: Cell) -> bool:
     """Whether the actor has messages, handles one, owes a reply, or has something to send.
 
-    Timers, stashed messages and tasks of ``context.task`` do not count: they may never end. Nor does the caller.
+    Timers, stashed messages and tasks of ``context.task`` do not count: they may never end. The calling task does not
+    count either.
     """
     if cell.worker is asyncio.current_task() or cell.state is State.DEAD:
         return False

@@ -38,7 +38,7 @@ def build(folder: Path) -> Path | None:
 
 try:
     from hatchling.builders.hooks.plugin.interface import BuildHookInterface
-except ImportError:  # Tests and benchmarks call ``build`` without it.
+except ImportError:  # Tests and benchmarks call ``build`` without hatchling installed.
     pass
 else:
 

@@ -40,14 +40,14 @@ class JobRules(msgspec.Struct, frozen=True):
 
 
 class JobState(Enum):
-    """What has become of a job."""
+    """The stage that a job has reached."""
 
     WAITING = "waiting"
     """The job waits for a free worker, for its start time, or for the next attempt."""
     RUNNING = "running"
     DONE = "done"
     FAILED = "failed"
-    """Its worker refused it, or crashed in the last attempt."""
+    """The job's worker refused the job, or crashed in the last attempt."""
     CANCELLED = "cancelled"
 
     @property
@@ -94,7 +94,7 @@ class Record(msgspec.Struct):
 
 
 class Submit(Ask[None]):
-    """To a ``Jobs`` actor: keep this job, unless it has one with this ID. Created by ``submit``."""
+    """To a ``Jobs`` actor: store this job, unless a job with this ID exists. Created by ``submit``."""
 
     id: str
     type: str
@@ -104,7 +104,7 @@ class Submit(Ask[None]):
 
 
 class Result(Ask[bytes]):
-    """To a ``Jobs`` actor: the encoded result of a job, when it has one."""
+    """To a ``Jobs`` actor: reply with the encoded result of a job as soon as there is one."""
 
     id: str
 
@@ -122,9 +122,9 @@ class Cancel(Ask[bool]):
 
 
 class Job(Generic[R]):
-    """A job of the ``Jobs`` actor ``ref``. ``kind``, the type of its message, tells the type of the result.
+    """A job of the ``Jobs`` actor ``ref``. ``kind`` is the job's message type, which determines the result type.
 
-    Made by ``submit``; ``Job(ref, id, kind)`` is the same job in a later run of the program.
+    ``submit`` returns this handle. A later run of the program can refer to the same job with ``Job(ref, id, kind)``.
     """
 
     __slots__ = ("id", "kind", "ref")
@@ -145,7 +145,7 @@ class Job(Generic[R]):
         return result
 
     async def status(self) -> JobStatus:
-        """What has become of the job. Raises ``Refused("unknown job")``."""
+        """Return the job's current status. Raises ``Refused("unknown job")``."""
         return await self.ref.ask(Inspect(self.id))
 
     async def cancel(self) -> bool:
@@ -165,7 +165,7 @@ async def submit(
     a submission whose answer was lost can be repeated. Raises ``Refused("full")``.
     """
     system = ref._system
-    system.codec.envelope(type(message), None)  # Raises ``Unpackable`` if the workers could not decode it.
+    system.codec.envelope(type(message), None)  # Raises ``Unpackable`` if workers could not decode the message.
     if id is None:
         id = f"{system.random.getrandbits(64):016x}{int(system.clock.time() * 1e6):x}"
     await ref.ask(Submit(id, type_name(type(message)), system.codec.encode(message), priority, delay_seconds))

@@ -28,7 +28,7 @@ from actors.ref import Down, Ref
 from actors.supervision import ChildSpec
 
 CRASH = "crashed"
-"""The code of the refusal of a job whose attempts have all failed, and of a worker's ``later`` reply that crashed."""
+"""The refusal code used when all attempts of a job have failed, or when a worker's ``later`` reply has crashed."""
 AGAIN = "again"
 """The code with which a worker refuses a job that is to be repeated."""
 
@@ -56,12 +56,12 @@ class Work:
 
     def __init__(self, record: Record, message: Any = None) -> None:
         self.record = record
-        self.message = message  # None for a submitted job, which is decoded for each attempt
+        self.message = message  # None for a submitted job, whose message is decoded for each attempt
         self.trace = current.current_cause()
         self.worker: Ref[Any] | None = None
-        self.waiting: Abandonable | None = None  # the block that waits for the worker's reply
+        self.waiting: Abandonable | None = None  # the ``async with`` block that waits for the worker's reply
         self.progress: Any = None
-        self.answers: dict[int, None] = {}  # the correlation IDs of those who wait for the result
+        self.answers: dict[int, None] = {}  # the correlation IDs of the asks that wait for the result
 
 
 class Jobs(Pool):
@@ -77,9 +77,9 @@ class Jobs(Pool):
         super().__init__(worker, size)
         self._rules = rules or JobRules()
         self._jobs: dict[str, Work] = {}
-        self._ready: list[tuple[int, int, str]] = []  # a heap of negative priority, number and ID
-        self._ended: list[tuple[float, str]] = []  # a heap of submitted jobs that have ended, with the time
-        self._working: dict[str, Work] = {}  # by the path of the worker
+        self._ready: list[tuple[int, int, str]] = []  # a heap of (negative priority, sequence number, job ID)
+        self._ended: list[tuple[float, str]] = []  # a heap of (time, job ID) of submitted jobs that have ended
+        self._working: dict[str, Work] = {}  # the running jobs, by the path of their worker
         self._attempts: set[asyncio.Task[None]] = set()
         self._last = 0
         self._next_begin = 0.0
@@ -97,11 +97,11 @@ class Jobs(Pool):
         self._begin_ready()
 
     async def stop(self, exit: Exit) -> None:
-        while self._queue:  # Attempts that wait for a worker to start
+        while self._queue:  # Fail the attempts that still wait for a worker.
             claim = self._queue.popleft()
             if not claim.done():
                 claim.set_exception(Down(self.context.ref, SHUTDOWN))
-        if self._attempts:  # The workers have ended, after finishing the jobs for which there was time.
+        if self._attempts:  # The workers have already ended, so these attempts end too.
             await asyncio.wait(self._attempts)
         cell = self.context._cell
         for job in self._jobs.values():
@@ -210,7 +210,7 @@ class Jobs(Pool):
         heapq.heappush(self._ready, (-record.priority, record.number, record.id))
 
     def _waiting(self, id: str, number: int) -> Work | None:
-        """The job if it still waits, otherwise None. ``number`` tells it from a later job with the same ID."""
+        """The job if it still waits, otherwise None. ``number`` distinguishes it from a later job with the same ID."""
         job = self._jobs.get(id)
         return job if job and job.record.number == number and job.record.state is JobState.WAITING else None
 
@@ -236,7 +236,8 @@ class Jobs(Pool):
 
     def _begin(self, job: Work) -> None:
         job.record.state = JobState.RUNNING
-        job.record.attempts += 1  # Stored, so that a job which ends the process is not repeated for ever.
+        # The attempt is stored first, so that a job that kills the process is not retried for ever.
+        job.record.attempts += 1
         job.progress = None
         self._save(job)
         task = self.context.system.create_task(self._attempt(job), f"{self.context.path}: job {job.record.number}")
@@ -292,7 +293,7 @@ class Jobs(Pool):
     # Jobs end
 
     def _interrupted(self, job: Work) -> None:
-        """The worker was stopped. That does not count as an attempt."""
+        """Handle a job whose worker was stopped. The interrupted run does not count as an attempt."""
         if job.record.state is JobState.RUNNING:
             job.record.state = JobState.WAITING
             job.record.attempts -= 1

@@ -22,7 +22,7 @@ class Recovery:
 
     def __init__(self) -> None:
         self.attempt = 0  # consecutive restarts, for the back-off
-        self.history: deque[float] = deque()  # when it was restarted within the period of the restart limit
+        self.history: deque[float] = deque()  # the times of the restarts within the restart limit's period
         self.task: asyncio.Task[None] | None = None  # the clean-up and restart in progress
         self.wait: asyncio.Future[None] | None = None  # completed to end the back-off early
 
@@ -76,7 +76,7 @@ class Keeper:
             await lifecycle.stop(cell)
 
     def ended(self, cell: Cell, exit_: Exit) -> None:
-        """Handle the end of a child's instance that nobody ordered."""
+        """Handle a child's instance that ended without a stop order."""
         again = restarts_after(cell.spec.restart, exit_) and not cell.stop_ordered
         cell.notify_watchers(exit_, again)
         recovery = self._recovery(cell)

@@ -17,7 +17,7 @@ from actors.supervision import ChildSpec, Keyed, child, restarts_after
 from actors.timer import Silence
 
 RETRY_SECONDS = 0.25
-"""Between attempts to claim a key, or to reach the node that holds it."""
+"""The delay between attempts to claim a key in a shared store, or to reach the node that holds the key."""
 
 
 class Keyring(Keeper):
@@ -30,13 +30,13 @@ class Keyring(Keeper):
         self._idle_seconds = keyed.idle_seconds
         actor: Any = keyed.actor
         self._template = actor if isinstance(actor, ChildSpec) else child(actor)
-        self._template.check_arguments("key")  # Fails now instead of at the first message.
+        self._template.check_arguments("key")  # Wrong arguments raise now, not at the first message.
         claims = cell.system.claims
         self._claims = None if claims is None or claims.holds(cell) else claims  # set if other systems share the keys
         self._next: dict[str, Cell] = {}  # by name: actors that start once the previous actor of their key has stopped
 
     def create(self, name: str) -> Cell | None:
-        """Create the actor called ``name``, which accepts messages from now on. None if this actor does not run."""
+        """Create the actor called ``name``, which accepts messages at once. None if its parent is not running."""
         if self._cell.state is not State.RUNNING:
             return None
         cell = self._next.get(name)
@@ -86,7 +86,7 @@ class Keyring(Keeper):
             self._end_when_idle(cell)
 
     async def _find_host(self, cell: Cell) -> bool:
-        """Decide whether the actor runs here or on another node. Returns False if it is not wanted any more."""
+        """Decide whether the actor runs here or on another node. Returns False if the actor is no longer needed."""
         failure: ActorError | None = None
         while not self._unwanted(cell):
             try:

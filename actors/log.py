@@ -90,7 +90,7 @@ class Log:
 def _cause(error: Any) -> Any:
     """``exc_info`` without the library's frames at the top of the traceback, which take long to format.
 
-    None for an error that the library raised itself: its text is in the fields.
+    Returns None for an error that the library raised itself, because the log entry's fields already have its text.
     """
     if not isinstance(error, BaseException):
         return error

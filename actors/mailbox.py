@@ -28,7 +28,7 @@ class Policy(Enum):
     DROP_OLDEST = "drop_oldest"
     DROP_NEWEST = "drop_newest"
     KEEP_LATEST = "keep_latest"
-    """A message replaces the queued one with the same key; without one, a full mailbox drops its oldest message."""
+    """A message replaces the queued one with the same key. If none matches, a full mailbox drops its oldest message."""
 
 
 class Overflow(msgspec.Struct, frozen=True):
@@ -73,9 +73,10 @@ class Box:
         keyed = overflow.key is not None
         self.normal: deque[Frame] = KeyedQueue() if keyed else NO_MAIL
         self.open_limit = 0 if keyed or observed else spec.capacity
-        self.limit = 0  # below this length normal messages are simply appended; 0: all go through ``offer``
+        self.limit = 0  # senders append normal messages directly below this queue length; at 0 all go through ``offer``
         self.urgent: deque[Frame] | None = None
-        self.waiting: tuple[deque[Waiting], deque[Waiting]] | None = None  # senders of normal and of urgent messages
+        # the senders that wait for room: (normal, urgent)
+        self.waiting: tuple[deque[Waiting], deque[Waiting]] | None = None
         self.check: Callable[[Frame], object] | None = None  # validates each frame; its error reaches the sender
         self.dropped = 0
 
@@ -83,7 +84,10 @@ class Box:
         return len(self.normal) + (len(self.urgent) if self.urgent else 0)
 
     def offer(self, frame: Frame, message: Message, urgent: bool) -> Frame | Policy | None:
-        """Enqueue ``frame`` and return None, or return the frame dropped in exchange, or ``WAIT`` or ``FAIL``."""
+        """Enqueue ``frame``. Returns None, or the frame that the overflow policy dropped.
+
+        Returns the policy ``WAIT`` or ``FAIL`` if the mailbox is full and the caller has to apply that policy.
+        """
         if self.check is not None:
             self.check(frame)
         queue = self._queue(urgent)
@@ -184,7 +188,7 @@ class Box:
         self._queue(False).extendleft(reversed(list(frames)))
 
     def drain(self) -> Iterator[Frame]:
-        """Remove and yield all frames; waiting senders learn that theirs were not taken."""
+        """Remove and yield all frames; waiting senders are told that their messages were not accepted."""
         while self.urgent:
             yield self.urgent.popleft()
         while self.normal:

@@ -28,7 +28,7 @@ ELSEWHERE = object()
 class Later:
     """Returned by a handler whose reply comes later, from an owned task or from a future that other code completes.
 
-    With ``to`` the message was forwarded there, and ``reply`` is done when that actor has room for it. With
+    If ``to`` is set, the message was forwarded to that actor, and ``reply`` completes when its mailbox has room. With
     ``while_asked``, ``reply`` is cancelled when the asker stops waiting.
     """
 
@@ -78,7 +78,8 @@ def start_background(
 async def wait_for_room(cell: Cell, forwarded: Later, frame: Frame) -> None:
     """Wait in the handler of ``cell`` until there is room for the frame that it forwarded.
 
-    If the handler is cancelled, the frame remains in line. If waiting would deadlock, it becomes a dead letter.
+    If the handler is cancelled, the frame keeps waiting for room. If waiting would deadlock, the frame becomes a dead
+    letter.
     """
     room, to = forwarded.reply, forwarded.to
     assert isinstance(room, asyncio.Future), "only called for forwarded messages"

@@ -10,7 +10,7 @@ from typing import Any, NoReturn
 
 
 class Parked:
-    """Awaited by one task, again and again. It has the methods of a future that ``asyncio.Task`` calls."""
+    """A reusable awaitable on which one task waits. It has the methods of a future that ``asyncio.Task`` calls."""
 
     __slots__ = ("_asyncio_future_blocking", "_cancelled", "_context", "_loop", "_wake_up", "done")
 
@@ -44,7 +44,7 @@ class Parked:
         finally:
             _enter_task(loop, current)
 
-    # Called by the task
+    # The waiting task calls the methods below.
 
     def __await__(self) -> Generator[Parked, None, None]:
         self.done = False

@@ -71,10 +71,10 @@ class Pool(Actor):
 
     def __init__(self, worker: Callable[..., Any] | ChildSpec, size: PoolSize | None = None) -> None:
         spec = worker if isinstance(worker, ChildSpec) else child(worker)
-        spec.check_arguments()  # Fails now instead of when the first worker starts.
+        spec.check_arguments()  # Wrong arguments raise now, not when the first worker starts.
         self._spec = msgspec.structs.replace(spec, restart=temporary, name=None)
         self._size = size or PoolSize()
-        self._idle: list[tuple[Ref[Any], float]] = []  # each with the time it became idle; the last is taken first
+        self._idle: list[tuple[Ref[Any], float]] = []  # (worker, idle since); the last entry is used first
         self._queue: deque[asyncio.Future[Ref[Any]]] = deque()
         self._deaths: deque[float] = deque()
         self._workers = self._done = 0
@@ -103,7 +103,8 @@ class Pool(Actor):
     async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None:
         """Replace a worker that ended.
 
-        An end without a job counts towards the limit, to prevent endless replacement.
+
+        An idle worker's exit counts towards the restart limit, to prevent endless replacement.
         """
         self._workers -= 1
         now = self.context.clock.monotonic()
@@ -145,7 +146,7 @@ class Pool(Actor):
         return await self._run(worker, message, waiting)
 
     async def _run(self, worker: Ref[Any], message: Message, waiting: Abandonable) -> Any:
-        """Let a reserved worker do a job. Kills it if it takes too long.
+        """Let a reserved worker do a job. Kills the worker if the job takes too long.
 
         Abandoning ``waiting`` cancels the ask to the worker. The worker stays reserved until it has ended the job.
         """

@@ -337,7 +337,10 @@ class Ref(Address, Generic[P]):
         return Down(Ref(self._system, value[0]), *value[1:])
 
     def _misfit(self, cls: type, body: bytes, error: Exception) -> Refused:
-        """The error to raise for a reply of the wrong type. A handler without a case for the message returns None."""
+        """The error to raise for a reply of the wrong type.
+
+        A reply of None is reported as unhandled, because a handler without a case for the message returns None.
+        """
         if body == PLAIN:
             return Refused(UNHANDLED, f"{self.path} gave no answer to {cls.__qualname__}")
         return Refused("undecodable", f"{self.path} answered {cls.__qualname__} with something else: {error}")
@@ -422,7 +425,10 @@ class _End:
 
 
 def check_cycle(sender: Cell, target: Cell | Ref[Any] | None) -> Cell | Ref[Any] | None:
-    """Return the last of the chain of waiting actors from ``target``. Raises ``AskCycle`` if it includes ``sender``."""
+    """Follow the chain of actors that wait for each other, starting at ``target``, and return its last actor.
+
+    Raises ``AskCycle`` if the chain includes ``sender``.
+    """
     paths = [sender.path]
     last, waits = None, target
     while waits is not None:

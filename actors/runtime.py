@@ -1,6 +1,6 @@
 """The services that the actors of a system share: time, randomness, codec, pending asks, dead letters and tasks.
 
-``System`` completes ``Runtime`` with the public API. The modules below it only use this part.
+``System`` extends ``Runtime`` with the public API. Lower-level modules use only ``Runtime``.
 """
 
 from __future__ import annotations
@@ -87,7 +87,7 @@ class Runtime(ABC):
         self.clock: Clock = clock or LoopClock(self.loop)
         self.context = contextvars.copy_context()
         self.context.run(current.actor.set, None)
-        self._machine = random.Random()  # Shared by all actors: one each would take 2.5 KB per actor.
+        self._machine = random.Random()  # All actors share this generator: one per actor would take 2.5 KB each.
         self._sources: dict[str, int] = {}  # random sources created per path, in seeded systems only
         self.random = self.random_for("")
         self.codec = Codec(self.ref)
@@ -127,15 +127,15 @@ class Runtime(ABC):
 
     @abstractmethod
     def gave_up(self, cell: Cell, exit_: Exit) -> None:
-        """An actor without a parent has exceeded its restart limit."""
+        """Called when an actor without a parent has exceeded its restart limit."""
 
     @abstractmethod
     def _close(self) -> None:
-        """The system begins to stop its actors."""
+        """Called when the system begins to stop its actors."""
 
     @abstractmethod
     def _stopping(self, cell: Cell) -> None:
-        """The actor of ``cell`` begins to stop."""
+        """Called when the actor of ``cell`` begins to stop."""
 
     @abstractmethod
     def follow(self, asker: Cell, target: Cell) -> None:
@@ -204,7 +204,10 @@ class Runtime(ABC):
         self.dead_letters.publish(path, frame, "too large")
 
     def undecodable(self, cell: Cell, frame: Frame, route: Route, error: Exception) -> None:
-        """Handle a frame whose type is unknown here or whose body does not fit its type, and answer a ``Turn``."""
+        """Handle a frame whose type is unknown here or whose body does not fit its type.
+
+        A ``Turn`` also arrives here, because its decoder raises; it gets a normal reply.
+        """
         correlation, _, _ = read_call(frame[1])
         if isinstance(error, TurnCame):
             self.asks.answer(correlation, OK, PLAIN)

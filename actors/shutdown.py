@@ -1,4 +1,4 @@
-"""The end of a system: the signal that asks for it, the drain, and the stop of everything with a deadline."""
+"""Shuts a system down: waits for a signal, lets actors finish their work, and stops them within a deadline."""
 
 from __future__ import annotations
 
@@ -48,13 +48,17 @@ class Shutdown:
             await asyncio.shield(self._done)
 
     async def run(self, drain_seconds: float) -> None:
-        """Drain and stop, unless that has begun. A caller that is cancelled during the drain goes on to the stop."""
+        """Drain and stop the system, unless that has begun.
+
+        If the caller is cancelled during the drain, the system is still stopped.
+        """
         system = self._system
         if self._done is not None:
             return
         cell = current.actor.get()
         if cell is not None and cell.system is system and asyncio.current_task() in (cell.worker, *(cell.tasks or ())):
-            context = system.context.copy()  # The stop would cancel the calling task, and those of ``create_task``.
+            # Use a separate task: the stop would cancel the calling task and any task made by ``Runtime.create_task``.
+            context = system.context.copy()
             self._task = system.loop.create_task(self.run(drain_seconds), name="stop for an actor", context=context)
             return
         done = self._done = system.loop.create_future()
@@ -98,6 +102,7 @@ class Shutdown:
         if not self._root.is_dead():
             await lifecycle.settled(system.clock, lifecycle.CANCEL_GRACE_SECONDS, lifecycle.abort(self._root))
         await self._remoting.stop()
-        for correlation in list(system.asks.waiting):  # Their deadlines end with the system.
+        # Answer pending asks now, because their timeout timers stop with the system.
+        for correlation in list(system.asks.waiting):
             system.answer_down(correlation, self._root, Exit(SHUTDOWN, SYSTEM_STOPS))
         system.asks.stop()

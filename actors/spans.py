@@ -19,7 +19,7 @@ INSTRUMENTATION = "podium.actors"
 
 
 class Spans(Protocol):
-    """A source of spans for ``System(spans=...)``; None there disables spans."""
+    """A source of spans for ``System(spans=...)``; ``spans=None`` disables tracing."""
 
     def current(self) -> Trace | None:
         """The trace of the current span of code outside of actors, or None."""

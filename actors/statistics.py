@@ -23,7 +23,7 @@ class Statistics(msgspec.Struct, frozen=True):
 
 
 class Totals(msgspec.Struct, frozen=True):
-    """What the actors of one class have counted since the system started. These figures never fall."""
+    """The summed counters of all actors of one class since the system started. They never decrease."""
 
     handled: int
     dropped: int

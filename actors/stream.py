@@ -3,7 +3,8 @@
 The *credit* of a stream limits how many messages may be on their way to the consumer or in its mailbox. Further
 messages wait in the stream's own bounded queue, subject to its overflow policy. The last message of each burst is sent
 as an ask. Since messages from one sender are handled in order, its reply returns the credit of the whole burst. The
-consumer can therefore neither forget nor invent credit, and it costs one reply per burst. An idle stream owns no task.
+consumer therefore cannot return too little or too much credit, and flow control costs one reply per burst. An idle
+stream owns no task.
 """
 
 from __future__ import annotations
@@ -57,7 +58,8 @@ class Stream:
     def __init__(self, cell: Cell, to: Ref[Any], credit: int, capacity: int, overflow: Overflow) -> None:
         self._cell = cell
         self.to = to
-        self._queue: OrderedDict[Any, tuple[Message, Trace | None]] = OrderedDict()  # by overflow key, in order
+        # the queued messages in order, by their overflow policy's key
+        self._queue: OrderedDict[Any, tuple[Message, Trace | None]] = OrderedDict()
         self._waiting: deque[tuple[Message, Trace | None, asyncio.Future[bool]]] = deque()
         self._pump: asyncio.Task[None] | None = None
         self._outstanding = self._sent = self._dropped = 0

@@ -83,7 +83,7 @@ class System(Runtime):
     - ``spans``: records handler spans; by default OpenTelemetry, if a provider is configured when the system starts.
     - ``store``: keeps the ``Durable`` fields of actors: the path of an SQLite file, or an object with the methods of
       ``actors.durable.store.Store``. With a ``SharedStore``, which is ``EtcdStore`` of
-      ``actors.durable.etcd`` or ``PostgresStore`` of ``actors.durable.postgres``, systems share the actors of keys.
+      ``actors.durable.etcd`` or ``PostgresStore`` of ``actors.durable.postgres``, systems share ``Keyed`` actors.
     - ``network`` and ``limits``: how connections to other nodes are made, and their bounds.
     """
 
@@ -154,7 +154,7 @@ class System(Runtime):
             return
         if not isinstance(error, asyncio.CancelledError):
             with contextlib.suppress(asyncio.CancelledError):
-                await asyncio.sleep(0.0)  # The block ended before it was cancelled.
+                await asyncio.sleep(0.0)  # The block ended before its cancellation arrived; absorb that here.
         others = block is not None and block is asyncio.current_task() and block.uncancel()
         await self._leave()
         if error is None or (isinstance(error, asyncio.CancelledError) and not others):
@@ -170,8 +170,9 @@ class System(Runtime):
     async def stop(self, *, drain_seconds: float | None = None) -> None:
         """Stop all actors, the youngest first. Whatever is left after ``stop_seconds`` is cancelled.
 
-        Before that they get up to ``drain_seconds``, by default those of the system, to finish their work. Meanwhile
-        they take new messages as usual. Called by an actor, which cannot wait for its own end, it only begins the stop.
+        First the actors get up to ``drain_seconds`` (default: the system's setting) to finish their work. Meanwhile
+        they take new messages as usual. If an actor calls this method, it only begins the stop, because an actor cannot
+        wait for its own end.
         """
         if self._shutdown is not None:
             await self._shutdown.run(self._drain_seconds if drain_seconds is None else drain_seconds)
@@ -179,7 +180,7 @@ class System(Runtime):
     async def _leave(self) -> None:
         await self.stop()
         if self._shutdown is not None:
-            await self._shutdown.until_done()  # Another task may have begun it.
+            await self._shutdown.until_done()  # Another task may have begun the stop.
 
     def _close(self) -> None:
         RUNNING.discard(self)
@@ -320,7 +321,7 @@ class System(Runtime):
     async def stop_actor(self, ref: Ref[Any], *, drain_seconds: float = 0.0) -> None:
         """End an actor and its children for good. Returns when it is dead, or immediately if there is no such actor.
 
-        Before that they get up to ``drain_seconds`` to finish their work, queued messages included.
+        First the actors get up to ``drain_seconds`` to finish their work, queued messages included.
         """
         cell = self.cell_of(ref)
         if cell is not None:
@@ -391,7 +392,7 @@ class System(Runtime):
         )
 
     def totals(self) -> dict[str, Totals]:
-        """What the actors of each class have counted since the system started, those that have ended included."""
+        """The summed counters of each actor class since the system started, including actors that have ended."""
         totals = {kind: list(counts) for kind, counts in self._ended.items()}
         for cell in self.cells.values():
             add_counts(totals, cell)

@@ -44,8 +44,8 @@ def _receive_timeout(cell: Cell) -> Any:
 class Silence:
     """Calls ``signal`` in an actor, by default with ``ReceiveTimeout``, whenever it has been idle for ``seconds``.
 
-    An actor that handles a message or owes a ``later`` reply is not idle. The messages of timers with
-    ``activity=False`` are an exception. They are recognized by counting, so that other messages cost nothing.
+    An actor that handles a message or owes a ``later`` reply is not idle. Messages from timers with ``activity=False``
+    do not count as activity. They are recognized by comparing message counts, so that other messages need no check.
     """
 
     __slots__ = ("_cell", "_counted", "_handle", "_seconds", "_signal", "_since")
@@ -70,7 +70,7 @@ class Silence:
         self._since = self._cell.system.clock.monotonic()
 
     def overlook(self, send: Callable[[], object]) -> None:
-        """Call ``send`` without letting its message reset the idle time, unless the actor is busy with others."""
+        """Call ``send`` without letting its message reset the idle time, unless the actor has other messages."""
         cell = self._cell
         if self._received() != self._counted:
             if cell.worker is not None or len(cell.box):

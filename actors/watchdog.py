@@ -1,4 +1,4 @@
-"""Reports code that blocks the event loop, while it does.
+"""Reports code that blocks ("holds") the event loop, while the loop is still blocked.
 
 A thread schedules a heartbeat callback in the loop every 10 ms. If the callback is late, the loop is blocked: the
 thread reports the current task and the stack of the loop's thread.
@@ -42,7 +42,10 @@ STACK_LINES = 30
 
 
 class Hold(Tell):
-    """Code held the event loop. ``actor`` is its path, or the name of a task that belongs to no actor."""
+    """A report that code blocked the event loop.
+
+    ``actor`` is the path of the responsible actor, or the name of a task that belongs to no actor.
+    """
 
     actor: str
     seconds: float
@@ -56,7 +59,7 @@ class HoldStatistics(msgspec.Struct, frozen=True):
     reported: int
     longest_seconds: float
     watching: bool
-    """False in virtual time, where code cannot be late."""
+    """Whether the watchdog is active. False on a loop with virtual time, where a heartbeat cannot be late."""
 
 
 class Holds(Ask[HoldStatistics]):
@@ -66,8 +69,8 @@ class Holds(Ask[HoldStatistics]):
 class Watchdog(Actor):
     """Logs each place that holds the loop for ``seconds``, and afterwards sends a ``Hold`` to ``report``.
 
-    Longer holds are always detected, and holds shorter than ``seconds`` less 10 ms never. On a loop with virtual time
-    the watchdog does nothing.
+    A longer hold is always detected. A hold shorter than ``seconds`` minus 10 ms is never reported. On a loop with
+    virtual time the watchdog does nothing.
     """
 
     def __init__(self, seconds: float = HOLD_SECONDS, report: Ref[Any] | None = None) -> None:

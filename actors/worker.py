@@ -40,9 +40,9 @@ SELDOM_SECONDS = 1.0
 MAX_IDLE_WORKERS = 32
 """Idle worker tasks kept for the next burst."""
 DIRECT_ASKS = 64
-"""Asks in one turn of the event loop whose receivers run at once. Later ones suspend their asker."""
+"""How many asks per turn of the event loop may run their receiver immediately. Further asks suspend the asker."""
 MAX_DEPTH = 8
-"""How many asks whose receivers run at once may be nested: each takes some of the thread's stack."""
+"""The maximum nesting of asks that run their receiver immediately. Each level uses some of the thread's stack."""
 
 
 class Workers:
@@ -78,9 +78,9 @@ class Workers:
     def run(self, cell: Cell) -> bool:
         """Schedule ``cell``, for whose reply the calling task is about to wait, and let a parked worker run it at once.
 
-        That saves two turns of the event loop. To let others run as well, it is done for a bounded number of asks and a
-        bounded time in each turn; the next asker is suspended. Returns whether the calling task was cancelled
-        meanwhile: it has to be suspended to notice.
+        That saves two turns of the event loop. So that other tasks can run too, this shortcut is limited to a number of
+        asks and a time in each turn; after that, askers are suspended. Returns whether the calling task was cancelled
+        meanwhile: a task notices its cancellation only when it is suspended.
         """
         self._ready.append(cell)
         if self._armed:
@@ -191,7 +191,7 @@ class Workers:
                 handled += await self._activate(cell, task)
                 if handled >= BUDGET or cell.last_active >= ends:
                     if self._armed:
-                        break  # The other worker continues; two at once would hold the loop for two turns.
+                        break  # The newly woken worker takes over; two workers would block the loop twice as long.
                     await asyncio.sleep(0)
                     handled, ends = 0, monotonic() + TURN_SECONDS
             if len(self._parked) >= MAX_IDLE_WORKERS:
@@ -281,7 +281,7 @@ class Workers:
     async def _handle_call(
         self, cell: Cell, call: bytes, frame: Frame, message: Any, begun: Awaitable[Any] | None = None
     ) -> None:
-        """Handle a message that has a trace or expects a reply, or finish a handler that has ``begun``."""
+        """Handle a message that has a trace or expects a reply. If ``begun`` is given, await that started handler."""
         system = self._system
         correlation, deadline, trace = read_call(call)
         if begun is None:

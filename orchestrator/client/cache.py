@@ -17,7 +17,7 @@ Index = Callable[[View], Iterable[str]]
 F = TypeVar("F", bound=Index)
 
 OWNER = "owner"
-"""Every cache has this index: by the uid of the owning controller."""
+"""The name of the index that every cache has: objects by the uid of their controlling owner."""
 
 MAX_SHARED_VALUES = 16_384
 """Tuples of index values kept for sharing among objects, such as the pods of one node or owner."""
@@ -58,7 +58,10 @@ class Selector(Protocol):
 
 
 class Change(msgspec.Struct, frozen=True, gc=False):
-    """One object before and after a change at ``revision``. ``old`` None: created. ``new`` None: deleted."""
+    """One object before and after a change at ``revision``.
+
+    ``old`` is None if the object was created, and ``new`` is None if it was deleted.
+    """
 
     old: View | None
     new: View | None
@@ -250,7 +253,10 @@ class MutableCache(Cache):
         return faults
 
     def _other_history(self, items: Iterable[Encoded], revision: int) -> Sequence[Change]:
-        """Start over: the server's revision went backwards (a restored store), so old and new are not comparable."""
+        """Replace all objects after the server's revision went backwards, as it does when the store is restored.
+
+        Old and new revisions are not comparable, so every old object is reported as deleted.
+        """
         gone = [Change(view, None, revision) for view in self._views.values()]
         self._views.clear()
         self._namespaces.clear()
@@ -283,7 +289,7 @@ class MutableCache(Cache):
             self._move(key, before, view.indexed)
 
     def _shared(self, index: str, found: Iterable[str]) -> tuple[str, ...]:
-        """The values as a tuple, which is shared if the index already holds another object under the first value."""
+        """The index values as a tuple, which is interned if the index already has an object under the first value."""
         values = tuple(found)
         return _interned(values) if values and values[0] in self._indexes[index] else values
 

@@ -15,7 +15,7 @@ from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Options, PatchType,
 from orchestrator.client.transport import Transport
 
 LIST_PAGE = 5000
-"""Objects per page of a list: a page of pods stays under 20 MB."""
+"""The number of objects in one page of a list, chosen so that a page of pods stays under 20 MB."""
 
 
 class Listing(msgspec.Struct, frozen=True):
@@ -29,7 +29,10 @@ class Listing(msgspec.Struct, frozen=True):
 
 
 class Client:
-    """Every verb raises ``StatusError`` if the server refuses and ``TransportError`` if no reply arrives."""
+    """A client of the API server.
+
+    Every verb raises ``StatusError`` if the server refuses and ``TransportError`` if no reply arrives.
+    """
 
     __slots__ = ("transport",)
 

@@ -1,7 +1,7 @@
 """Joins the batches that the clients of a process send in one turn of the loop into one message.
 
-A thousand kubelets may each write a status or two at the same moment, and each worker of a controller a pod. If every
-write had its own message, the messages would cost more than the writes.
+A thousand kubelets may each write a status or two at the same moment, and each worker of a controller may write a pod.
+If every write had its own message, the messages would cost more than the writes.
 """
 
 from __future__ import annotations
@@ -19,8 +19,11 @@ _Asked = tuple[Batch, "asyncio.Future[list[Response]]"]
 
 
 class Coalescer:
-    """Shared by the clients of a process. Its tasks belong to none of them, so they continue when one client stops. At
-    most one batch of each caller waits here, because callers wait for their answers."""
+    """Combines the batches of all clients of a process.
+
+    Its tasks belong to no client, so they continue when one client stops. At most one batch of each caller waits here,
+    because callers wait for their answers.
+    """
 
     __slots__ = ("_api", "_context", "_exchanges", "_waiting")
 
@@ -50,7 +53,7 @@ class Coalescer:
             task.add_done_callback(self._exchanges.discard)
 
     async def _exchange(self, part: list[_Asked], timeout_seconds: float) -> None:
-        """Send one message, and give each caller its answers; a caller that has given up is passed over."""
+        """Send one message, and give each caller its answers; skip callers that have stopped waiting."""
         try:
             reply: BatchReply = await self._api.ask(BatchRequest(_merged(part)), timeout=timeout_seconds)
         except asyncio.CancelledError:

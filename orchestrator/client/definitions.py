@@ -70,7 +70,7 @@ class Definition(msgspec.Struct, frozen=True):
         return Kind(self.group, chosen.name, names.plural, names.kind, self.namespaced)
 
     def serves(self, kind: Kind) -> bool:
-        """Whether ``kind`` is this one, in any version that is served."""
+        """Whether ``kind`` is the kind that this definition declares, in any served version."""
         return any(
             each.served and msgspec.structs.replace(self.kind, version=each.name) == kind for each in self.versions
         )

@@ -33,7 +33,7 @@ class Attempt(Tell):
 
 
 class Outcome(Tell):
-    """The result of the attempt that began at ``asked``. ``held`` None: no answer, so it is unknown."""
+    """The result of the attempt that began at ``asked``. ``held`` is None if the API server did not answer."""
 
     asked: float
     held: bool | None
@@ -46,7 +46,7 @@ class Expire(Tell):
 
 
 class Election(Actor):
-    """Keeps ``spec``'s actor alive while ``identity`` holds the lease ``namespace/name``."""
+    """Runs the child actor ``spec`` only while ``identity`` holds the lease ``namespace/name``."""
 
     def __init__(self, client: Client, namespace: str, name: str, identity: str, spec: ChildSpec) -> None:
         self._client = client
@@ -80,7 +80,7 @@ class Election(Actor):
         try:
             await asyncio.wait_for(self._release(), RELEASE_SECONDS)
         except TimeoutError:
-            return  # The lease expires by itself.
+            return  # If the release times out, the lease expires by itself.
 
     @property
     def leading(self) -> bool:

@@ -92,7 +92,7 @@ class FakeApi(Actor):
         self._watchers.clear()
 
     def forget_history(self) -> None:
-        """Compact all revisions up to now: an earlier one can no longer start a watch."""
+        """Compact all revisions up to now: a watch can no longer start at an earlier revision."""
         self._history.clear()
         self._forgotten = self.revision
 

@@ -86,7 +86,7 @@ class HttpTransport:
 
     @property
     def access(self) -> Access:
-        """The current access; its ``server`` is tried first."""
+        """The current server and credentials. ``access.server`` is tried first."""
         return self._access
 
     @property
@@ -115,7 +115,7 @@ class HttpTransport:
             return _response(answer.status, await answer.read(), request)
 
     async def _somewhere(self, what: str, safe: bool, ask: Callable[[Access], Awaitable[R]]) -> R:
-        """Try the servers in turn. ``safe``: the request may be repeated. Raises ``TransportError``."""
+        """Try the servers in turn. ``safe`` says that the request may be repeated. Raises ``TransportError``."""
         for left in reversed(range(1 + len(self._access.others))):
             access = self._access
             try:
@@ -132,7 +132,7 @@ class HttpTransport:
             self._access = access.next()
 
     async def batch(self, requests: list[Request]) -> list[Response]:
-        """The requests start in order. If one gets no reply, the whole batch raises."""
+        """Send each request separately, starting them in order. If one gets no reply, the whole batch raises."""
         limit = asyncio.Semaphore(CONCURRENT)
 
         async def one(request: Request) -> Response:
@@ -349,7 +349,7 @@ def _response(code: int, content: bytes, request: Request) -> Response:
 
 
 def tls_of(access: Access) -> ssl.SSLContext | bool:
-    """The TLS settings for a server and our credentials; False: it speaks plain HTTP."""
+    """The TLS context for the server and our credentials, or False if the server uses plain HTTP."""
     if not access.server.startswith("https:"):
         return False
     context = ssl.create_default_context(cadata=access.authority.decode() if access.authority else None)

@@ -30,14 +30,14 @@ class Flush(Tell):
 
 
 class Informer(Reflector):
-    """Only this actor changes ``cache`` and ``subscriptions``, which outlive it."""
+    """Keeps ``cache`` up to date and notifies ``subscriptions``. Only this actor changes them, and they outlive it."""
 
     def __init__(self, client: Client, cache: MutableCache, subscriptions: Subscriptions) -> None:
         super().__init__(client)
         self._cache = cache
         self._subscriptions = subscriptions
         self._hastened = False
-        """Progress was requested, and no frame has come since."""
+        """Whether a progress frame was requested and no frame has arrived since."""
         self._flushing = False
         self._patience = RETRY_FLUSH_SECONDS
         self._waiting: list[asyncio.Future[int]] = []

@@ -31,7 +31,7 @@ class _Feed(msgspec.Struct):
 
 
 class Informers:
-    """Every component of the process uses this object. Caches are shared and read-only."""
+    """The informers of a process. All components share this object and its caches, which they only read."""
 
     def __init__(self, client: Client, spawn: Spawn) -> None:
         self._client = client
@@ -50,7 +50,7 @@ class Informers:
         return feed.cache
 
     async def subscribe(self, kind: Kind, ref: Ref[Any], keys: Keys, tag: str = "") -> Cache:
-        """Send ``ref`` an ``Enqueue`` with what ``keys`` (pure) returns, for each object now and for each later change.
+        """Send ``ref`` an ``Enqueue`` for each existing object and each later change; the pure ``keys`` gives its keys.
 
         A second subscription with the same ref and tag replaces the first, as after a restart.
         """

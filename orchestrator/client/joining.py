@@ -12,14 +12,14 @@ import msgspec
 CLUSTER = "/podium/v1/cluster"
 """The URL path at which the API server publishes ``Cluster``."""
 JOINING = "system:bootstrappers:podium:nodes"
-"""The group of callers with a token for joining."""
+"""The user group of callers that authenticate with a join token."""
 TOKEN = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})")
 HASH = re.compile(r"sha256:[0-9a-f]{64}")
 
 JOINED = "podium-joined-nodes"
-"""The ConfigMap in ``kube-system`` with the nodes of other machines, each with its ``note``."""
+"""The ConfigMap in ``kube-system`` that records the nodes of other machines. ``note`` builds each entry."""
 REMOVED = "was removed from the cluster"
-"""What the API server answers to a deleted node."""
+"""Part of the API server's error message for a request from a node that was deleted."""
 
 NETWORKS = "podium.dev/networks"
 """Annotation of a Node: the address ranges that are reached through its machine, separated by commas."""
@@ -64,7 +64,7 @@ def note(*, joined: bool, removed: float) -> str:
 
 
 def removed_at(text: str) -> float:
-    """The time in a note, in Unix seconds."""
+    """The time of the removal in an entry built by ``note``, in Unix seconds."""
     word = text.rpartition(" ")[2]
     return float(word) if word.isdigit() else 0.0
 

@@ -22,7 +22,7 @@ from orchestrator.client.requests import because
 from orchestrator.store.protocol import Unwatch, WatchCredit
 
 REQUEST_SECONDS = 60.0
-"""How long one request may take, as the API server's own default."""
+"""The timeout of one request. It equals the API server's own default."""
 READS = (Verb.GET, Verb.LIST)
 READ_ATTEMPTS = 3
 """Attempts for a read if the API server ends before it answers. A retry waits in the mailbox for the next instance."""
@@ -53,7 +53,10 @@ class MailboxSubscription:
 
 
 class MailboxTransport:
-    """Asks ``api`` in the name of ``identity``. Transports that share a coalescer send their batches together."""
+    """Sends requests to the actor ``api`` as ``identity``.
+
+    Transports that share a coalescer send their batches together.
+    """
 
     __slots__ = ("_coalescer", "_identity", "_timeout", "api")
 
@@ -94,7 +97,7 @@ class MailboxTransport:
         return last
 
     async def batch(self, requests: list[Request]) -> list[Response]:
-        """The message also has batches of other clients, so each request carries its own cause."""
+        """Send a batch. Its message may also hold batches of other clients, so each request carries its own cause."""
         cause = current.current_cause()
         if cause is not None:
             requests = [one if one.cause is not None else because(one, cause.key, cause.revision) for one in requests]

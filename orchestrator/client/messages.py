@@ -19,7 +19,7 @@ class Enqueue(Tell):
 
 
 class Synced(Ask[int]):
-    """The reply is the cache's revision; it comes once the first list is complete."""
+    """Asks an informer for its cache's revision. The reply comes once the first list is complete."""
 
 
 class Subscribed(Tell):

@@ -1,7 +1,7 @@
 """The sessions of ``client.node`` over a WebSocket, between the API server and a kubelet on another machine. Pure.
 
-The API server sends ``Begin``. The kubelet's side answers with ``Begun``, or with ``Declined`` and the end. Then binary
-messages carry data, after one byte for the channel, and text messages the other frames.
+The API server sends ``Begin``. The kubelet answers with ``Begun``, or with ``Declined``, which ends the session. After
+``Begun``, each binary message has one byte for the channel followed by data; text messages carry all other frames.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from orchestrator.client.node_images import LoadImages
 
 SESSION = "podium/v1/session"
 USAGE = "podium/v1/usage"
-"""Paths of the kubelet's port."""
+"""``SESSION`` and ``USAGE`` are URL paths on the kubelet's port."""
 Open = OpenLog | OpenExec | OpenAttach | OpenPort | LoadImages
 OPENINGS: dict[str, type[Open]] = {
     each.__name__: each for each in (OpenLog, OpenExec, OpenAttach, OpenPort, LoadImages)
@@ -76,7 +76,7 @@ def begin(message: Open) -> Begin:
 
 
 def opening(frame: Begin, subscriber: Ref[Any]) -> Open:
-    """The message to the kubelet. Raises ``ValueError`` for an unknown one."""
+    """The message that asks the kubelet to open the session. Raises ``ValueError`` for an unknown type or field."""
     kind = OPENINGS.get(frame.message)
     if kind is None:
         raise ValueError(f"expected one of {', '.join(OPENINGS)}, found {frame.message!r}")

@@ -11,7 +11,7 @@ from orchestrator.client.node import Opened
 
 
 class Image(msgspec.Struct, frozen=True):
-    """``names`` are those by which pods may refer to it."""
+    """A container image on a node. Pods may refer to it by any of its ``names``."""
 
     id: str
     names: list[str]
@@ -38,7 +38,7 @@ class ListImages(Ask[Images]):
 class LoadImages(Ask[Opened]):
     """Store the images of an archive, which arrives as ``Input``. The session outputs their names as JSON.
 
-    Archives of ``docker save`` are understood everywhere.
+    Every runtime that stores images accepts the format of ``docker save``.
     """
 
     subscriber: Ref[Any]

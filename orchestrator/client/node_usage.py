@@ -102,7 +102,7 @@ class Termination(msgspec.Struct, frozen=True):
 
 
 class NodeUsage(msgspec.Struct, frozen=True):
-    """``taken_at`` is in Unix seconds. CPU time and memory are sums over the pods."""
+    """A node's usage at ``taken_at`` (Unix seconds). CPU time and memory are sums over the pods."""
 
     node: str
     taken_at: float
@@ -110,7 +110,7 @@ class NodeUsage(msgspec.Struct, frozen=True):
     memory_bytes: int
     pods: list[PodUsage]
     machine: MachineUsage | None = None
-    """None: the node has no machine of its own to measure, because it is simulated or elsewhere."""
+    """The usage of the whole machine. None if it was not requested, or the node is simulated or runs elsewhere."""
     volumes: tuple[VolumeUsage, ...] = ()
     terminations: tuple[tuple[Termination, int], ...] = ()
     """How often containers have ended in each way since the kubelet started."""

@@ -41,7 +41,7 @@ class PatchType(StrEnum):
 
 
 class Want(StrEnum):
-    """How much of the written object the caller wants back: a batch of creates rarely reads its answers."""
+    """How much of the written object the response should contain. Callers of batched creates rarely read it."""
 
     OBJECT = "object"
     REVISION = "revision"
@@ -81,18 +81,18 @@ class Options(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     at: int = 0
     """Read from the recorded history at this revision. Not a parameter of the Kubernetes API."""
     unless: tuple[int, int] | None = None
-    """The response to a list omits the items if its ``stamp`` equals this. Not a parameter of the Kubernetes API."""
+    """The ``stamp`` of an earlier list: if it is unchanged, the response omits the items. Not in the Kubernetes API."""
 
 
 class Identity(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """The caller of a request. Components in the daemon's process get theirs from the composition root."""
+    """The caller of a request. Components in the daemon's process get their identity from the composition root."""
 
     user: str
     groups: tuple[str, ...] = ()
     uid: str = ""
     extra: dict[str, list[str]] = {}
     remote: bool = False
-    """Whether the caller connects over HTTPS. Components in the cluster's own processes are trusted further."""
+    """Whether the caller connects over HTTPS. Components in the cluster's own processes are trusted more."""
     since: float = 0.0
     """For a node with a certificate: the start of the certificate's validity (Unix seconds)."""
 
@@ -118,7 +118,10 @@ class Request(msgspec.Struct, frozen=True, array_like=True, gc=False):
     cause: Cause | None = None
     """The cause of this write, if the writes of a batch have different causes. If None, the message's trace is used."""
     order: tuple[str, ...] = ()
-    """Only with ``problems``: the possible strict errors in the order of the text (``api.jsontext.order``)."""
+    """The strict validation errors that the body could cause, in the order of its text (``api.jsontext.order``).
+
+    It is set only together with ``problems``.
+    """
 
 
 class Response(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -172,7 +175,7 @@ class Batch(msgspec.Struct, frozen=True, array_like=True, gc=False):
     identity: Identity
     requests: list[Request]
     actor: str = ""
-    """The path of the actor that sends it, which is recorded with each change; "": the user is recorded."""
+    """The path of the sending actor, which is recorded with each change. If it is "", the user is recorded instead."""
 
 
 class BatchReply(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -23,7 +23,10 @@ from orchestrator.client.transport import Subscription
 from orchestrator.store.protocol import Changes, Event, Refusal, WatchEnded
 
 CREDIT_FRAMES = 16
-"""After handling this many frames, the reflector grants the server as much credit. The initial credit is 64 frames."""
+"""After handling this many frames, the reflector lets the server send as many more (its credit).
+
+A new watch starts with a credit of 64 frames.
+"""
 BACKOFF_FIRST_SECONDS = 0.05
 BACKOFF_MAX_SECONDS = 30.0
 """The longest delay between list or watch attempts. Half of each delay is random, to spread the clients' retries."""
@@ -74,7 +77,7 @@ class Reflector(Actor):
         raise NotImplementedError
 
     async def _replace(self, listing: Listing) -> None:
-        """Take ``listing`` as all the objects there are."""
+        """Replace all known objects by those in ``listing``."""
         raise NotImplementedError
 
     def _apply(self, events: list[Event]) -> Awaitable[None] | None:
@@ -135,7 +138,7 @@ class Reflector(Actor):
             self._heard = self.context.clock.monotonic()
 
     def _refused(self, failure: StatusError) -> None:
-        """The server refused the list or the watch."""
+        """Called when the server has refused the list or the watch."""
         self._listed = self._listed and failure.code != EXPIRED
         self._retry(str(failure))
 

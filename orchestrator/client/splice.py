@@ -49,10 +49,10 @@ def with_revision(metadata: bytes, revision: int) -> bytes:
 
 
 def cut(part: bytes, key: bytes, value: bytes) -> tuple[bytes, bytes]:
-    """What is before and after the encoded ``key`` and its encoded ``value`` in a map. Raises ValueError.
+    """The bytes before and after the entry ``key``, ``value`` in an encoded map. Raises ValueError if it is missing.
 
-    ``value`` must be a map or a list. Its first byte cannot follow ``key`` within a text, so the match is the entry
-    itself.
+    ``value`` must be a map or a list. The first byte of such a value cannot follow ``key`` inside a UTF-8 string, so a
+    match is never part of a string.
     """
     at = part.index(key)
     while not part.startswith(value, at + len(key)):

@@ -68,7 +68,7 @@ class OwnerKeys:
 
 
 def owner_of(old: View | None, new: View | None) -> Owner | None:
-    """The owner, if the object was created or deleted with it or kept it. None for an orphan or a change of owner."""
+    """The object's controlling owner. None if the object has none, or if this change gave it a different owner."""
     if old is None or new is None:
         view = new or old
         return None if view is None else view.owner

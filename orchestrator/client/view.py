@@ -14,7 +14,10 @@ from orchestrator.apimachinery.encoded import Encoded, Object, decode_part
 from orchestrator.apimachinery.interned import interned_labels
 
 MAX_SHARED_PARTS = 256
-"""Decoded parts that a cache keeps; the least recently used is dropped. A decoded pod spec takes about 8 KB."""
+"""How many decoded parts a cache keeps; the least recently used is dropped.
+
+A decoded pod spec takes about 8 KB.
+"""
 
 T = TypeVar("T")
 
@@ -50,8 +53,11 @@ _NONE: dict[str, str] = {}
 MAX_OWNERS = 16_384
 """Owner references kept for sharing: all replicas of one owner use the same object in memory."""
 MAX_ANNOTATIONS = 256
-"""Sets of annotations kept for sharing. Only cluster-scoped objects use it: all nodes have equal annotations, while
-those of namespaced objects may hold whole manifests."""
+"""How many annotation maps are interned.
+
+Only cluster-scoped objects share them: all nodes have equal annotations, while the annotations of namespaced objects
+may hold whole manifests.
+"""
 
 
 @lru_cache(MAX_OWNERS)
@@ -65,7 +71,7 @@ def _annotations(items: tuple[tuple[str, str], ...]) -> dict[str, str]:
 
 
 def _interned(meta: Metadata) -> Metadata:
-    """Replace values that many objects share, three quarters of a decoded pod's metadata, by one copy in memory."""
+    """Intern the values that many objects have in common. They make up three quarters of a decoded pod's metadata."""
     meta.name, meta.namespace, meta.uid = intern(meta.name), intern(meta.namespace), intern(meta.uid)
     if meta.creationTimestamp is not None:
         meta.creationTimestamp = intern(meta.creationTimestamp)
@@ -79,12 +85,15 @@ def _interned(meta: Metadata) -> Metadata:
 
 
 def _labels(labels: dict[str, str], *, unique: bool) -> dict[str, str]:
-    """Share the whole dict, or only its strings if it is ``unique``: cluster-scoped objects have no replicas."""
+    """Intern the whole label dict, or only its values if ``unique``: cluster-scoped objects have no replicas."""
     return {name: intern(value) for name, value in labels.items()} if unique else interned_labels(labels)
 
 
 def _references(owners: tuple[Owner, ...]) -> tuple[Owner, ...]:
-    """Share the whole tuple if a controller made the object, which then has siblings; otherwise only its strings."""
+    """Intern the owner references as one tuple if one is a controller, because the object's siblings have the same.
+
+    Otherwise intern only their strings.
+    """
     if _controller(owners) is not None:
         return _owners(owners)
     return tuple(
@@ -154,9 +163,9 @@ class View:
         self.indexed: tuple[tuple[str, ...], ...] = ()
         """For each index of the cache, in order, the values under which it holds this view."""
         self.parts = parts
-        """The decoder of status and rest, which all views of the cache share."""
+        """The decoder of the ``status`` and ``rest`` parts. All views of a cache share it."""
         self._facts: tuple[Any, Any, Any] | None = None
-        # A linked list: the latest function, its result, and the earlier entries.
+        # The results that ``facts`` has cached, as a linked list of (function, result, earlier entries).
 
     @property
     def name(self) -> str:

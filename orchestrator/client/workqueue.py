@@ -12,7 +12,7 @@ from typing import Any, Protocol
 import msgspec
 
 MAX_KEYS = 1_000_000
-"""Keys that may wait at once. If one more is refused, the owner must check all objects again."""
+"""The maximum number of waiting keys. If the queue refuses a key, its owner must check all objects again."""
 MAX_CAUSES = 8
 """Causes kept per key. The first is recorded as the cause of the writes that the work makes."""
 BACKOFF_FIRST_SECONDS = 0.005

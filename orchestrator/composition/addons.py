@@ -1,4 +1,4 @@
-"""Starts the parts of a cluster that serve custom kinds, once these are defined."""
+"""Starts the components that need custom kinds, as soon as those kinds are defined."""
 
 from __future__ import annotations
 
@@ -14,15 +14,17 @@ from orchestrator.client.served import defined
 from orchestrator.client.view import View
 
 Make = Callable[[Sequence[Kind]], Iterable[ChildSpec]]
-"""Returns the child specifications of an optional component, given the defined kinds; none while a kind that it needs
-is missing."""
+"""Returns the child specifications of an optional component, given the defined kinds.
+
+The list is empty while a kind that the component needs is missing.
+"""
 
 
 class Addons(Actor):
     """Calls each factory in ``waiting`` when a custom kind is defined, and starts the actors that it returns.
 
-    A factory that has returned actors is removed. A restarted instance gets the same list, because those actors keep
-    running.
+    A factory that has returned actors is removed from ``waiting``. The list survives a restart of this actor, because
+    the started actors keep running.
     """
 
     def __init__(

@@ -67,11 +67,11 @@ if TYPE_CHECKING:
     from orchestrator.controllers.machinery.controller import Controller
 
 SERVER_MAILBOX = Mailbox(capacity=16_384)
-"""Requests and watch frames of all components of the process wait here."""
+"""The mailbox of the API server, the store and similar actors, large enough for the traffic of all components."""
 SERVER_LATER = 4096
 """Requests that one server handles at the same time."""
 EVENTS_MAILBOX = Mailbox(capacity=8192, overflow=drop_oldest)
-"""Events may be dropped."""
+"""The mailbox of an event writer. When it is full, the oldest Events are dropped."""
 EVENT_SOURCES = {
     "scheduler": "default-scheduler",
     "controllers": "controller-manager",
@@ -82,7 +82,7 @@ EVENT_SOURCES = {
 
 
 class Cluster:
-    """A whole Kubernetes cluster: ``client`` is an administrator's, ``system`` runs its actors."""
+    """A whole Kubernetes cluster. ``client`` has administrator rights, and ``system`` runs the cluster's actors."""
 
     retention = DEFAULT_RETENTION
     plugins: Sequence[Plugin] = ()
@@ -99,7 +99,7 @@ class Cluster:
         peering: membership.Peering | None = None,
         opening: Callable[[], object] = lambda: None,
     ) -> None:
-        """``opening`` is called before the HTTPS port opens, when this process has locked the log."""
+        """``opening`` is called before the HTTPS port opens, once this process has locked the store's log."""
         self._opening = opening
         self.config = config or ClusterConfig(runtime="simulated")
         self.pki = pki
@@ -119,7 +119,7 @@ class Cluster:
         self._joined: set[str] = set()
         """The nodes of other machines."""
         self._ports: KubeletPorts | None = None
-        """None: nodes have no ports, and ``nodes/proxy`` is the only way to their kubelets."""
+        """The nodes' kubelet ports. If None, kubelets can be reached only through ``nodes/proxy``."""
         self._kubelet_specs: list[ChildSpec] = []
         self._informer_specs: list[ChildSpec] = []
         """Every informer started so far, so that a restarted supervisor starts them all again."""
@@ -205,7 +205,10 @@ class Cluster:
             await system.spawn(self._gateway(self.config.data_dir))
 
     async def _open(self, *, placed: bool) -> None:
-        """Open the HTTPS port once the API server runs, and the worker process if the port is placed in one."""
+        """Start the HTTPS server if ``placed`` matches whether it is configured to run in a worker process.
+
+        Call this once the API server runs and, with ``placed``, once the worker process runs too.
+        """
         if self.config.listen is not None and placed is ("door" in self.config.place):
             self._opening()
             await self.system.spawn(self._member("door", "door"))
@@ -312,7 +315,7 @@ class Cluster:
         return list(self._names)
 
     def _fleet(self) -> list[ChildSpec]:
-        """Runs the nodes that somebody adds to a simulated cluster."""
+        """The spec of the actor that starts a kubelet for each Node object added to a simulated cluster."""
         if self.node_factory.runtime != "simulated" or self.config.member:
             return []
         return [member_spec(lambda: Fleet(self.informers, self._names, self.begin_node, self.end_node), "fleet")]
@@ -392,7 +395,7 @@ class Cluster:
     def _member(self, part: str, name: str) -> ChildSpec:
         """A component, or the actor that represents it here while it runs in a worker process."""
         one = f"{KUBELET_PREFIX}{name}" if part == "kubelets" else part
-        # Created for a placed kubelet too, because this process stops its containers at the end.
+        # The factory is also needed for a kubelet in a worker process: this process stops its containers at the end.
         make = self.components.maker(one)
         assert make is not None, "only what the cluster has is kept"
         process = self.config.place.get(part)
@@ -435,7 +438,7 @@ class Cluster:
 
     @cached_property
     def _node(self) -> Callable[[str], Ref[Any]]:
-        """Returns the kubelet of a node. It refers to the actor system only, so it keeps nothing else alive."""
+        """A function from a node's name to its kubelet's ref. It does not keep the ``Cluster`` alive."""
         system, config = self.system, self.config
         return lambda name: membership.node_ref(system, config, name)
 
@@ -445,7 +448,7 @@ class Cluster:
 
     def _gateway(self, data_dir: Path) -> ChildSpec:
         """etcd's JSON API on a Unix socket, for ``podium store`` and other local programs that may read the log."""
-        from orchestrator.store.gateway.door import Gateway  # imported last, to start faster
+        from orchestrator.store.gateway.door import Gateway  # Imported late to speed up the start.
 
         path = str(data_dir / "store" / "gateway.sock")
         return child(lambda: Gateway(self.store, path=path), name="gateway", mailbox=SERVER_MAILBOX)
@@ -463,7 +466,7 @@ class Cluster:
         return ref
 
     async def run(self, controller: type[Controller], name: str = "") -> Ref[Any]:
-        """Run a controller of the embedder beside those of Kubernetes. It has an administrator's rights."""
+        """Run the embedding program's own controller beside the built-in ones. It has an administrator's rights."""
         client, recorder = self.client_for(MASTERS), self.components.recorder("controllers")
         spec = member_spec(lambda: controller(client, self.informers, recorder), name or controller.__name__.lower())
         return await self.system.spawn(spec)

@@ -50,7 +50,11 @@ Make = Callable[[], Actor]
 
 
 class Components:
-    """``home`` is the actor node of the API server and the event writers; ``client_for`` makes a client for a user."""
+    """Creates the components of one process.
+
+    ``home`` names the actor system that runs the API server and the event writers. ``client_for`` creates a client for
+    a user.
+    """
 
     def __init__(
         self,
@@ -98,8 +102,8 @@ class Components:
     def maker(self, part: str) -> Make | None:
         """The factory of a component, by its name in ``--place``; a kubelet's is ``kubelet/NODE``.
 
-        None: this cluster has no such component. Whatever a component keeps across restarts is created once, with its
-        factory.
+        Returns None if this cluster has no such component. Whatever a component keeps across restarts is created once,
+        with its factory.
         """
         if part not in self._makers:
             self._makers[part] = self._maker(part)
@@ -121,11 +125,14 @@ class Components:
 
     @cached_property
     def measure(self) -> Measure:
-        """Returns the resource usage of pods and nodes. It refers to an actor only, so it keeps nothing else alive."""
+        """A function that returns the resource usage of pods and nodes.
+
+        The function holds only the ref of the metrics collector, so it does not keep this object alive.
+        """
         collector = self._ref("metrics/collector")
 
         async def ask() -> Usage:
-            """Returns no usage while the collector does not answer."""
+            """Ask the collector for the usage. The result is empty if the collector does not answer."""
             try:
                 return await collector.ask(MeasureNow(), MEASURE_SECONDS)
             except ActorError:
@@ -169,7 +176,8 @@ class Components:
     def _scheduler(self) -> Make:
         client = self.client_for(component("system:kube-scheduler"))
         recorder = self.recorder("scheduler")
-        from orchestrator.scheduler.actor import Scheduler  # imported late: the API answers before it is loaded
+        # Imported late, so that the API server can answer before the scheduler is loaded.
+        from orchestrator.scheduler.actor import Scheduler
 
         return lambda: Scheduler(client, self.informers, recorder, self._config.scheduler)
 
@@ -223,7 +231,7 @@ class Components:
         return found
 
     def gateways(self, kinds: Sequence[Kind]) -> list[ChildSpec]:
-        """The router for Gateway API; none while its kinds are not defined."""
+        """The spec of the Gateway API router, or an empty list while the Gateway API kinds are not defined."""
         client = self.client_for(component(INGRESS_USER))
         make = self.network.gateways(client, self.informers, self._ingress_pair, kinds)
         return [] if make is None else [member_spec(make, "gateways")]

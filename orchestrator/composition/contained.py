@@ -1,4 +1,7 @@
-"""Puts Service addresses into a container, for a daemon on Docker that may not change the machine's network."""
+"""Gives the Service addresses to a helper container, the network container.
+
+A daemon on Docker needs this if it is not permitted to change the machine's network.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,7 @@ class ContainedAddresses:
         )
 
     async def prepare(self) -> None:
-        """Raises ``ConfigError`` if the engine refuses the network."""
+        """Start the network container. Raises ``ConfigError`` if the engine cannot create the cluster's network."""
         try:
             await self._container.start()
         except RuntimeFailure as failure:
@@ -53,7 +56,7 @@ class ContainedAddresses:
                 await asyncio.wait_for(self.sockets.wait_running(), START_SECONDS)
 
     def reach_pods(self) -> None:
-        """Let this process connect to pods, also if the machine cannot. Call it when the network exists."""
+        """Let this process connect to pods even if the machine cannot. Call it once the network exists."""
         if not self.gateway:
             self._detour = Detour(asyncio.get_running_loop(), self.network.range, self.sockets)
 

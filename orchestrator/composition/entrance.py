@@ -20,7 +20,7 @@ ADMIN_GROUPS = ("system:masters",)
 
 
 class Entrance(NamedTuple):
-    """``folder`` has the keys, in its directory ``pki``."""
+    """The listening socket and kubeconfig of a cluster that has not started yet. Its keys are in ``folder/pki``."""
 
     listener: socket.socket
     folder: Path

@@ -18,7 +18,9 @@ from orchestrator.client.view import View
 
 
 class Fleet(Actor):
-    """``names`` are the nodes that run, each with the uid of its Node object if the fleet has started it.
+    """Starts and stops simulated kubelets as Node objects are created and deleted.
+
+    ``names`` maps each running node to the uid of its Node object, or to "" if this actor did not start the node.
 
     ``begin`` starts the kubelet of a node and ``end`` stops it; both update ``names``.
     """
@@ -59,6 +61,6 @@ class Fleet(Actor):
                 await self._end(name)
         elif name not in self._names:
             await self._begin(name, view.uid)
-        elif self._names[name] != view.uid:  # deleted and created again: the kubelet has to register anew
+        elif self._names[name] != view.uid:  # The Node was recreated, so its kubelet must register again.
             self._names[name] = view.uid
             self.context.system.kill(f"nodes/{name}")

@@ -7,12 +7,12 @@ from orchestrator.client.protocol import Identity
 AUTHENTICATED = "system:authenticated"
 NODES = ("system:nodes", AUTHENTICATED)
 NO_EXTRA: dict[str, list[str]] = {}
-"""Shared by all nodes, so never modified."""
+"""The empty ``extra`` of an identity. All nodes share it, so it must not be modified."""
 MASTERS = Identity("system:admin", ("system:masters", AUTHENTICATED))
 
 
 def component(user: str) -> Identity:
-    """A component of the control plane; a service account is also a member of the groups of service accounts."""
+    """The identity of a control plane component. A service account also gets the service account groups."""
     if user.startswith("system:serviceaccount:"):
         namespace = user.split(":")[2]
         return Identity(user, ("system:serviceaccounts", f"system:serviceaccounts:{namespace}", AUTHENTICATED))
@@ -20,5 +20,5 @@ def component(user: str) -> Identity:
 
 
 def node(name: str) -> Identity:
-    """The kubelet of a node."""
+    """The identity of a node's kubelet."""
     return Identity(f"system:node:{name}", NODES, "", NO_EXTRA)

@@ -1,4 +1,4 @@
-"""Measures the file system on which a runtime keeps its images. That is often not the one of the data directory."""
+"""Measures the file system on which a runtime keeps its images. It often differs from the data directory's."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 async def docker_disk(used: Engine) -> Disk | None:
-    """None if the engine runs on another machine. Raises ``RuntimeFailure``."""
+    """The usage of Docker's file system; None if the engine is on another machine. Raises ``RuntimeFailure``."""
     from orchestrator.kubelet.runtime.docker.engine import disconnect, engine
 
     if used.address.socket is None:
@@ -35,7 +35,7 @@ async def cri_disk(runtime: CriRuntime) -> Disk | None:
 
 
 async def _disk(folder: str) -> Disk | None:
-    """None if the folder is not here, as with an engine in a virtual machine."""
+    """The usage of the file system of ``folder``; None if this machine lacks it, as with an engine in a VM."""
     with suppress(OSError):
         return await asyncio.to_thread(disk_usage, Path(folder)) if folder else None
     return None

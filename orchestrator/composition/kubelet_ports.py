@@ -17,7 +17,7 @@ from orchestrator.composition.specs import member_spec
 from orchestrator.daemon.ports import free_port
 
 USUAL = 10250
-"""The port of a kubelet if nothing else listens there."""
+"""The standard kubelet port. A node uses it unless another program listens there."""
 MakeTls = Callable[[str, str], ssl.SSLContext]
 """Makes the TLS context of a node, by its name and address."""
 
@@ -26,8 +26,10 @@ log = Log(name="orchestrator.nodes")
 
 
 class KubeletPorts:
-    """Takes the ports before the nodes register, because the Node objects name them. Only the sockets exist until the
-    first client connects."""
+    """Opens the kubelets' ports before the nodes register, because the Node objects contain the port numbers.
+
+    Only the listening sockets exist until the first client connects.
+    """
 
     def __init__(self) -> None:
         self._listeners: dict[str, socket.socket] = {}

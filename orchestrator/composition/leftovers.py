@@ -1,7 +1,8 @@
 """Removes what killed clusters have left in the kernel's network, if their data directories have been deleted since.
 
 Such clusters never start again, and without the data directory no other code finds their routes, bridges and rules.
-Each daemon that changes the kernel's network names its data directory in a file, which it keeps locked.
+Each daemon that changes the kernel's network writes the path of its data directory to a marker file, which it keeps
+locked.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from orchestrator.composition.owners import owner
 from orchestrator.composition.rules import POLICY_RULES, SERVICE_RULES
 
 FOLDER = Path("/run/podium")
-"""Emptied when the machine starts, as the kernel's network is."""
+"""The directory of the marker files. A reboot empties it, just as it resets the kernel's network configuration."""
 
 log = Log(name="orchestrator.network")
 
@@ -31,7 +32,7 @@ class Mark:
         self._held: IO[str] | None = None
 
     def take(self) -> None:
-        """Raises ``OSError`` if the file cannot be written."""
+        """Write the marker file and lock it if possible. Raises ``OSError`` if the file cannot be written."""
         self._path.parent.mkdir(exist_ok=True)
         self._held = self._path.open("a+")
         with suppress(BlockingIOError):  # a worker process, or an earlier daemon that is about to exit, holds the lock

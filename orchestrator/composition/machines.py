@@ -21,11 +21,13 @@ RETRY_SECONDS = 1.0
 
 
 class Note(Tell):
-    """Write to the API what has changed about other machines."""
+    """Tells ``Machines`` to write the changes concerning other machines to the API."""
 
 
 class Machines(Actor):
-    """``joined`` are the nodes that have an actor. ``begin`` and ``end`` start and stop one, and update ``joined``.
+    """Keeps a proxy actor running for the kubelet of each node on another machine.
+
+    ``joined`` are the nodes that have such an actor. ``begin`` and ``end`` start and stop one, and update ``joined``.
 
     ``networks`` returns the address ranges of this machine. As soon as another machine joins, they are written to this
     machine's nodes (``own``).
@@ -60,7 +62,7 @@ class Machines(Actor):
             return (new.name,) if new.name not in own and new.name not in joined and SERVING in new.annotations else ()
 
         self._cache = await self._informers.subscribe(NODES, self.context.ref, keys)
-        self.context.ref.tell_nowait(Note())  # A node may have been deleted while this process was away.
+        self.context.ref.tell_nowait(Note())  # A node may have been deleted while this process was not running.
 
     async def receive(self, message: Any) -> None:
         match message:

@@ -26,9 +26,9 @@ QUORUM_SECONDS = 300.0
 """How long a starting member waits for a majority."""
 ASK_SECONDS = 5.0
 DIAL = Backoff(initial=0.05, maximum=0.5, factor=2.0, jitter=0.5)
-"""Short delays, so that a restarted member is soon connected: until then the group may not survive another loss."""
+"""The back-off for reconnecting. It is short, because while a member is missing another loss may cost the quorum."""
 LOOK_SECONDS = 0.2
-"""Between two attempts to reach a lost member."""
+"""The delay between two attempts to reach a lost member."""
 NODE = re.compile(r"node-(\d+)-\d+")
 
 
@@ -41,7 +41,7 @@ class Peering(NamedTuple):
 
 
 def system_name(member: int) -> str:
-    """The name of a member's actor node; 0: a cluster of one member."""
+    """The name of a member's actor system. ``member`` is 0 in a cluster that has only one."""
     return f"podium-{member}" if member else "podium"
 
 
@@ -69,7 +69,7 @@ class _Look(Tell):
 
 
 class Quorum(Actor):
-    """Started after the store; its start ends when the store answers, so what reads the store can start next."""
+    """Delays the components that read the store: this actor's ``start`` returns only when the store answers."""
 
     def __init__(self, store: Ref[Any]) -> None:
         self._store = store
@@ -112,7 +112,7 @@ class PeerMonitor(Actor):
                 self._look(member)
 
     def _look(self, member: int) -> None:
-        """Watch the member's store. Without a connection a ``Down`` arrives at once."""
+        """Watch the member's store. If the member is not connected, ``Down`` arrives at once."""
         ref = self.context.system.ref(STORE, node=system_name(member))
         self._members[ref.address] = member
         self.context.watch(ref)

@@ -20,14 +20,16 @@ FRESH_SECONDS = 10.0
 OLDEST_SECONDS = 120.0
 """The maximum age of a sample that is used to compute a current rate."""
 SHORT_SECONDS = 1.0
-"""Between the two samples when there is no earlier one."""
+"""The interval between the two samples that are taken when there is no recent one."""
 NODE_SECONDS = 5.0
 """A node that does not answer within this time is left out."""
 MAX_ASKED = 64
 """Nodes asked at the same time."""
 NODES_PER_TURN = 8
-"""Nodes whose figures are read, or compared, in one turn of the event loop. A request needs many turns, so long ones
-would stall the API of a large cluster."""
+"""Nodes whose figures are read, or compared, in one turn of the event loop.
+
+An API request needs many turns, so long turns would stall the API of a large cluster.
+"""
 
 
 class MeasureNow(Ask[Usage]):
@@ -35,7 +37,7 @@ class MeasureNow(Ask[Usage]):
 
 
 class Metrics(Actor):
-    """``nodes`` returns the names of the nodes, ``find`` the kubelet of one."""
+    """Collects the usage of all nodes. ``nodes`` returns their names, and ``find`` returns a node's kubelet."""
 
     def __init__(self, nodes: Callable[[], Iterable[str]], find: Callable[[str], Ref[Any]]) -> None:
         self._nodes = nodes
@@ -80,7 +82,7 @@ class Metrics(Actor):
                 try:
                     return await self._find(name).ask(NodeStats(), NODE_SECONDS)
                 except ActorError as failure:
-                    if name not in self._mute:  # logged once, not with each sample
+                    if name not in self._mute:  # A node's failure is logged once, not with each sample.
                         self.context.log.warning("a node gave no figures", node=name, reason=str(failure))
                     return None
 
@@ -125,7 +127,10 @@ def usage_between(before: Mapping[str, NodeUsage], after: Mapping[str, NodeUsage
 
 
 def _amount(then: ContainerUsage | None, now: ContainerUsage, window: float, taken_at: float) -> Amount | None:
-    """The counters of a restarted container begin at zero."""
+    """A container's CPU rate and memory; None if no time has passed.
+
+    The counters of a restarted container begin at zero, so its rate is measured from its start.
+    """
     used, seconds = now.cpu_nanoseconds, taken_at - now.started_at
     if then is not None and then.started_at == now.started_at and then.cpu_nanoseconds <= used:
         used, seconds = used - then.cpu_nanoseconds, window

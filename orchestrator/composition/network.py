@@ -1,7 +1,7 @@
 """Creates the cluster's network: reachable Service addresses, the proxy and DNS.
 
-Clusters of simulated nodes have none of these. Only a daemon with ``config.kernel`` changes the kernel's routes; on
-Docker, others have the addresses of Services in a container (``contained``).
+Clusters of simulated nodes have none of these. Only a daemon with ``config.kernel`` changes the kernel's routes; any
+other daemon on Docker puts the Service addresses into a container (``contained``).
 """
 
 from __future__ import annotations
@@ -57,7 +57,10 @@ log = Log(name="orchestrator.network")
 
 
 class Network:
-    """Call ``prepare`` before the proxy starts and ``release`` after it has stopped."""
+    """The cluster's network on this machine.
+
+    Call ``prepare`` before the proxy starts and ``release`` after it has stopped.
+    """
 
     def __init__(self, config: ClusterConfig) -> None:
         self._config = config
@@ -86,7 +89,7 @@ class Network:
         self._reachable = routed or loopback or self.contained is not None
         self._several_addresses = routed
         self.node_network: ipaddress.IPv4Network | None = None
-        """The addresses of this machine's nodes. None: all nodes have 127.0.0.1. Known after ``prepare``."""
+        """The range of this machine's node addresses, or None if all nodes use 127.0.0.1. ``prepare`` sets it."""
         self.node_ipv6_network: ipaddress.IPv6Network | None = None
         """The IPv6 addresses of this machine's nodes, in dual-stack clusters."""
         self.pod_interfaces = True
@@ -95,7 +98,8 @@ class Network:
     @property
     def nameservers(self) -> tuple[str, ...]:
         """The name servers of containers: cluster DNS, if it listens on port 53 and containers reach it."""
-        routed = self._several_addresses and self._reachable  # a loopback address is another one in each container
+        # A loopback address would not do: each container has its own loopback interface.
+        routed = self._several_addresses and self._reachable
         return (self._dns_address,) if self.contained or (routed and self._privileged) else ()
 
     @property
@@ -188,7 +192,7 @@ class Network:
         self.node_ipv6_network = ipaddress.IPv6Network(node_ipv6_network) if node_ipv6_network else None
 
     async def release(self, *, keep: bool = False) -> None:
-        """With ``keep`` the rules of policies remain, for running pods."""
+        """Undo the changes to the machine's network. ``keep`` leaves the NetworkPolicy rules for running pods."""
         if self._config.kernel and self._config.data_dir is not None:
             await release_rules(self._config.data_dir, keep=keep)
         if self._reachable:
@@ -290,12 +294,12 @@ class Network:
         return lambda: GatewayRouter(client, informers, found, address, default_pair, ipv6)
 
     def outside_addresses(self) -> tuple[str, ...]:
-        """Where NodePorts and Ingresses are reached: where the API server is, on loopback, and at each node."""
+        """The addresses at which NodePorts and Ingresses listen: loopback, the API server's, and each node's."""
         nodes = (self.node_address(name) for name in node_names(self._config))
         return tuple(dict.fromkeys((LOOPBACK, advertised(self._config), *nodes)))
 
     def outside_ipv6(self) -> tuple[str, ...]:
-        """The same for IPv6, in clusters with two IP families."""
+        """The IPv6 counterpart of ``outside_addresses``, for dual-stack clusters."""
         if self._config.service_ipv6 is None:
             return ()
         others = machine.ipv6_address() if is_everywhere(self._config) else ""
@@ -341,8 +345,10 @@ def _warn_of_missing_container(config: ClusterConfig, *, reachable: bool) -> Non
 
 
 def advertised(config: ClusterConfig) -> str:
-    """The address that other programs use for the API server: the one it listens on, or for all addresses the first by
-    which other machines know this one."""
+    """The address that other programs use for the API server.
+
+    This is its listening address. If it listens on all addresses, it is the machine's first external address.
+    """
     with suppress(ValueError):
         address = ipaddress.ip_address(config.listen[0] if config.listen else "")
         return str(address) if not address.is_unspecified else machine.address() or LOOPBACK

@@ -1,7 +1,8 @@
 """Gives each node of this machine an address of its own, which this machine and its pods reach.
 
-One local route makes a whole network of IPv4 addresses this machine's. Programs cannot listen at an IPv6 address that
-only a route makes local, so the loopback interface has those of the nodes. It needs CAP_NET_ADMIN.
+One route of type ``local`` assigns a whole IPv4 network to this machine. Programs cannot listen at an IPv6 address that
+only a route makes local, so the nodes' IPv6 addresses are added to the loopback interface. Both changes need
+CAP_NET_ADMIN.
 """
 
 from __future__ import annotations
@@ -21,18 +22,21 @@ POOL = ipaddress.IPv4Network("10.112.0.0/12")
 """Each data directory takes one network from this range."""
 PREFIX = 20
 PROTOCOL = 192
-"""A number that no routing daemon uses. It marks the routes of nodes."""
+"""A routing protocol number that no routing daemon uses. It marks the routes of nodes."""
 
 
 class NodeAddresses:
-    """``owner`` is the data directory. Its number is the route's metric, so a later daemon finds the route again."""
+    """The addresses of one cluster's nodes. ``owner`` is the cluster's data directory.
+
+    The route's metric is derived from a hash of ``owner``, so that a later daemon finds the route again.
+    """
 
     def __init__(self, owner: str) -> None:
         self._number = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:4], "big")
         self._ipv6 = subnet(owner, NODES)
 
     async def prepare(self) -> ipaddress.IPv4Network:
-        """Make a free network of ``POOL`` local, or find the one of an earlier daemon. Raises ``OSError``."""
+        """Add a local route for a free network of ``POOL``, or reuse an earlier daemon's. Raises ``OSError``."""
         return await asyncio.to_thread(_with_netlink, self._prepare)
 
     async def prepare_ipv6(self, addresses: Collection[str]) -> None:

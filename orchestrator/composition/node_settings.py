@@ -1,4 +1,4 @@
-"""What the section ``kubelet`` of the configuration gives a node. Clusters without it import nothing for it."""
+"""Applies the ``kubelet`` section of the configuration to a node. The parser is imported only if it is present."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def node_settings(config: ClusterConfig, name: str = "") -> NodeSettings:
 
 
 def manifests_of(config: NodeConfig) -> Manifests | None:
-    """The files of the node's static pods; None if it has no place for them."""
+    """The files of the node's static pods; None if the node has no static pod path."""
     if not config.settings.static_pod_path:
         return None
     from orchestrator.apiserver.nodes.references import first_reference

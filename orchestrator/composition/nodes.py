@@ -50,7 +50,7 @@ DOCKER_BRIDGE = "docker0"
 PULLED = "pulled_images.json"
 """The file that lists pulled images. It is beside the nodes' directories; no node can have this name."""
 MANY_NODES = 10
-"""With more nodes kubelets record warnings only: nobody reads Pulled, Created and Started of thousands of pods."""
+"""Above this many nodes, kubelets record only warning Events: nobody reads the normal Events of thousands of pods."""
 
 if TYPE_CHECKING:
     from orchestrator.client.node_usage import Disk
@@ -97,7 +97,7 @@ class NodeFactory:
         self._registrations = Registrations()
         self._heartbeats = Heartbeats(clock)
         self.claims = Claims()
-        """The simulated pods and nodes that follow Stages of KWOK."""
+        """Tracks which simulated pods and nodes are controlled by KWOK Stages."""
         self.simulated: dict[str, SimulatedRuntime] = {}
         """The runtimes of simulated nodes, by node name."""
         self.runtime, self.note = _chosen(config)
@@ -108,7 +108,7 @@ class NodeFactory:
         self.stopping = Stopping()
         """How pods are stopped at the end of the cluster."""
         self.isolate: Callable[[Pod, tuple[str, ...]], Awaitable[None]] | None = None
-        """Applies the NetworkPolicies to a pod before its containers start. None: nothing enforces them."""
+        """Applies the NetworkPolicies to a pod before its containers start. None if policies are not enforced."""
         self._runtimes: list[Runtime] = []
         self._engine: Engine | None = None
         """The Docker engine of all nodes."""
@@ -140,15 +140,15 @@ class NodeFactory:
         return self.pod_network.name if isinstance(self.pod_network, Bridged) else ""
 
     def describe(self, **settings: Any) -> None:
-        """Change settings that all nodes share, by the names of ``NodeConfig``. Call it before the first is created."""
+        """Change settings that all nodes share, named as in ``NodeConfig``. Call it before creating any node."""
         self._node = msgspec.structs.replace(self._node, **settings)
 
     def use_docker(self, engine: Engine, network: DockerNetwork) -> None:
-        """Put the pods into a network that somebody else creates. ``release`` removes it after them."""
+        """Put the pods into a Docker network that the caller creates. ``release`` removes it after the pods."""
         self._engine, self._docker_network = engine, network
 
     async def prepare(self) -> None:
-        """Prepare what the nodes of this machine share; call it before the first is created."""
+        """Prepare what the nodes of this machine share; call it before creating any node."""
         if self.runtime == "cri" and self._config.runtime == "auto":
             await self._check_cri()
         if self.runtime == "process":
@@ -186,7 +186,7 @@ class NodeFactory:
         return bool(config.node_name) or reached or config.service_ipv6 is not None
 
     async def _open_docker_network(self) -> DockerNetwork | None:
-        """None: the engine runs on another machine."""
+        """Open the Docker network of the pods. Returns None if the engine runs on another machine."""
         from orchestrator.kubelet.runtime.docker.pod_network import open_network
 
         used, config = self._used_engine(), self._config
@@ -197,7 +197,7 @@ class NodeFactory:
         return await open_network(used, owner(config.data_dir), config.pod_ipv4, pod_range(config))
 
     async def _check_cri(self) -> None:
-        """Choose processes if the runtime that was found does not answer. Docker's containerd serves no CRI."""
+        """Fall back to the process runtime if the CRI socket does not answer. Docker's containerd serves no CRI."""
         from orchestrator.kubelet.runtime.cri.client import problem_at
 
         socket = find_socket(self._config.container_runtime_endpoint)
@@ -237,7 +237,7 @@ class NodeFactory:
 
     @property
     def remove_claim(self) -> Callable[[str], Awaitable[None]] | None:
-        """Deletes the directory of a released volume; None for simulated nodes."""
+        """A function that deletes the directory of a released volume; None for simulated nodes."""
         return None if self.runtime == "simulated" else self._remove_claim
 
     async def _remove_claim(self, path: str) -> None:
@@ -290,7 +290,7 @@ class NodeFactory:
         return partial(make, manifests=manifests_of(config)) if config.settings.static_pod_path else make
 
     def is_configured(self, name: str) -> bool:
-        """Whether the node is one of this machine's own. Others run because somebody created their Node object."""
+        """Whether the node is one of this machine's own. Any other node runs because its Node object was created."""
         return name in self._configured
 
     def forget(self, name: str) -> None:
@@ -313,7 +313,7 @@ class NodeFactory:
         return self._real(config, client, recorder, runtime, None)
 
     def _used_engine(self) -> Engine:
-        """Raises ``ConfigError`` for an invalid address."""
+        """The Docker engine that all nodes share. Raises ``ConfigError`` if its address is invalid."""
         from orchestrator.kubelet.runtime.docker.engine import Engine
 
         if self._engine is None:

@@ -14,5 +14,5 @@ NETWORK = "network"
 
 
 def owner(data_dir: Path | None) -> str:
-    """The beginning of the labels of all nodes of a data directory."""
+    """A hash of the data directory. The container labels of all its nodes begin with it."""
     return hashlib.sha256(str(data_dir).encode()).hexdigest()[:12]

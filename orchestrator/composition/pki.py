@@ -155,7 +155,7 @@ def _serving_hosts(config: ClusterConfig) -> list[str]:
 
 
 def _hosts(listen: str, more: Sequence[str]) -> list[str]:
-    """A server that listens on all addresses is reached by every name of the machine."""
+    """The host names for the server's certificate. If it listens on all addresses, all the machine's names count."""
     own = machine.names() if listen in ("0.0.0.0", "::", "") else [listen]
     return list(dict.fromkeys([*LOOPBACK, *own, *more]))
 
@@ -165,7 +165,7 @@ def _word(hosts: list[str]) -> str:
 
 
 def _authority(folder: Path, moment: datetime.datetime) -> certs.Pair:
-    """Load or create the certificate authority. Members that start at the same time wait for the one that does."""
+    """Load or create the certificate authority. A file lock ensures that only one member creates it."""
     found = certs.Pair.load(folder, "ca")
     if found is not None:
         return found

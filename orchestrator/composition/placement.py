@@ -1,6 +1,7 @@
 """Assigns components to processes: ``scheduler=worker`` runs the scheduler in the worker process ``worker``.
 
-Every component except the store and the API server can be placed. The others run in the daemon's process.
+Every component except the store and the API server can be placed. Components that are not placed run in the daemon's
+process.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ MAX_WORKERS = 32
 
 
 def controller_part(name: str) -> str:
-    """The name by which a controller is placed; it is the one of kube-controller-manager."""
+    """A controller's name in ``--place``, which is the same as its name in kube-controller-manager."""
     return f"{name}-controller"
 
 
@@ -24,7 +25,7 @@ CONTROLLERS_BY_PART = {controller_part(entry.name): entry for entry in CONTROLLE
 CONTROLLER_PARTS = tuple(CONTROLLERS_BY_PART)
 PARTS = ("scheduler", *CONTROLLER_PARTS, "kubelets", "proxy", "dns", "ingress", "door")
 GROUPS = {"controllers": CONTROLLER_PARTS, "all": PARTS}
-"""Names for several components."""
+"""Names that each stand for a group of components in ``--place``."""
 
 
 def parse(text: str) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""Removes what a cluster leaves behind: containers, processes, memory and network of a killed daemon, files of root."""
+"""Removes what a cluster leaves behind: a killed daemon's containers, processes, memory and network; root's files."""
 
 from __future__ import annotations
 

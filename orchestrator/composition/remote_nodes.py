@@ -14,7 +14,10 @@ from orchestrator.kubelet.remote.kubelet import RemoteKubelet
 
 
 def remote_kubelet(name: str, nodes: Cache, authority: Pair) -> RemoteKubelet:
-    """``nodes`` has the Node object, ``authority`` signs the certificate of the API server for each connection."""
+    """Create the proxy actor for the kubelet of the node ``name``, whose Node object is in ``nodes``.
+
+    ``authority`` signs the client certificate that the API server presents for each connection.
+    """
 
     def find() -> Object | None:
         view = nodes.get_key(name)

@@ -24,11 +24,11 @@ MAX_UNREADY = 10
 
 
 class ReportNow(Ask[Any]):
-    """The reply is the document, a JSON object."""
+    """Asks for the status report. The reply is a JSON object."""
 
 
 class Reporter(Actor):
-    """Sends the report to the HTTPS server, which may run in another process."""
+    """Answers ``ReportNow`` with the status report. The asker is the HTTPS server, which may run in another process."""
 
     def __init__(self, report: Report) -> None:
         self._report = report
@@ -39,7 +39,7 @@ class Reporter(Actor):
 
 
 class Report:
-    """``await report()`` returns the document. Keeps each actor's message count, for the rates of the next one."""
+    """``await report()`` returns the document. It keeps each actor's message count for the next report's rates."""
 
     def __init__(self, system: System, store: Ref[Any], client: Client, clock: Clock) -> None:
         self._system = system

@@ -1,4 +1,4 @@
-"""The routes between the pods of this machine and those of others, once there are others."""
+"""Maintains the routes between this machine's pods and the pods of other machines that have joined."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from orchestrator.routing.kernel import Kernel
 
 
 def router(components: Components, config: ClusterConfig, own: Collection[str], server: str) -> list[ChildSpec]:
-    """None where pods have no addresses that others could reach. ``own`` and ``server`` as for ``Router``."""
+    """The spec of the ``Router`` actor, to which ``own`` and ``server`` are passed.
+
+    The list is empty if the pods have no addresses that other machines could reach.
+    """
     kernel = _kernel(components, config)
     if kernel is None:
         return []

@@ -13,7 +13,7 @@ from orchestrator.daemon.machine import INTERNAL
 SETTINGS = Path("/proc/sys/net/ipv6/conf")
 DISABLED = SETTINGS / "lo/disable_ipv6"
 PODS, NODES, MACHINES = 1, 2, 256
-"""The subnets of the cluster's prefix: for the pods and nodes of this machine, and from 256 on for other machines."""
+"""Subnet numbers in the cluster's IPv6 prefix: this machine's pods, its nodes, and the first for other machines."""
 
 
 def check_machine(config: ClusterConfig, *, routed: bool, disabled: Path = DISABLED) -> None:
@@ -38,7 +38,7 @@ def forward_ipv6(settings: Path = SETTINGS) -> None:
     """Enable IPv6 forwarding between pods and Services. Raises ``OSError``.
 
     A forwarding machine ignores router advertisements unless ``accept_ra`` is 2, so external interfaces that accept
-    them are set to 2. Interfaces that lead to containers never are, or a pod could pose as a router.
+    them are set to 2. Interfaces that lead to containers are never set to 2, because a pod could then pose as a router.
     """
     if (settings / "all/forwarding").read_text().strip() == "1":
         return
@@ -64,6 +64,6 @@ def node_range(config: ClusterConfig) -> IPv6Network | None:
 
 
 def subnet(owner: str, number: int) -> IPv6Network:
-    """A /64 of a prefix that is derived from the data directory, as RFC 4193 has it for addresses of one site."""
+    """The /64 subnet ``number`` of a unique local prefix (RFC 4193) derived from the data directory ``owner``."""
     site = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:5], "big")
     return IPv6Network(((0xFD << 120) | (site << 80) | (number << 64), 64))

@@ -1,4 +1,4 @@
-"""Tells a shutdown of the machine from any other stop of the daemon, and lets the kubelets end their pods for it."""
+"""Distinguishes a machine shutdown from other stops of the daemon, and lets the kubelets end their pods before it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ SYSTEMD = Path("/run/systemd/system")
 MAX_SILENCES = 4
 """The number of unanswered requests in a row after which the shutdown stops waiting for a kubelet.
 
-A kubelet that is waiting for an unreachable API server misses three.
+A kubelet that is waiting for an unreachable API server misses three requests.
 """
 
 

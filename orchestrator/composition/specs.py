@@ -10,7 +10,7 @@ from actors import Backoff, ChildSpec, Intensity, Mailbox, Supervisor, child
 RESTARTS = Intensity(restarts=100, within=10.0)
 """A failed component restarts alone, with back-off. More restarts than this within 10 s stop the cluster."""
 WATCHER_MAILBOX = Mailbox(capacity=4096)
-"""Flow control keeps the number of watch frames far below this."""
+"""The mailbox of a component. Flow control keeps its watch frames far below the capacity."""
 RESTART_BACKOFF = Backoff(initial=0.05, maximum=10.0)
 
 

@@ -18,7 +18,7 @@ NAME = "stages.kwok.x-k8s.io"
 def stage_controllers(
     client: Client, informers: Informers, recorder: Recorder, nodes: NodeFactory, kinds: Sequence[Kind]
 ) -> list[ChildSpec]:
-    """The actors that play Stages; an empty list while the kind Stage is not defined."""
+    """The specs of the actors that apply KWOK Stages; an empty list while the kind Stage is not defined."""
     if not any(kind.label == NAME for kind in kinds):
         return []
     from orchestrator.controllers.stages.player import NodeStages, PodStages

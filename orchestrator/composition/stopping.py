@@ -23,19 +23,19 @@ KILL_SECONDS = 3.0
 SIGNAL_SECONDS = 3.0
 """Time between the stop signal and the kill for containers that no kubelet has stopped."""
 MAX_REMOVALS = 8
-"""Pods that are removed at once. More are no faster on Docker."""
+"""The maximum number of pods removed concurrently. Docker is no faster with more."""
 
 log = Log(name="orchestrator.nodes")
 
 
 @dataclass
 class Stopping:
-    """How pods are stopped. ``seconds`` may be lowered meanwhile."""
+    """How pods are stopped. ``seconds`` may be lowered while the stop is in progress."""
 
     seconds: float = 3.0
-    """The most time that pods get to end."""
+    """The maximum time that pods get to end."""
     say: Callable[[str], None] = lambda text: None
-    """Gets the progress, such as ``2 of 50 pods still run``."""
+    """Called with progress messages, such as ``2 of 50 pods still run``."""
 
 
 async def stop_pods(kubelets: Sequence[Ref[Any]], stopping: Stopping, clock: Clock) -> None:

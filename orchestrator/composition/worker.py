@@ -19,7 +19,10 @@ from orchestrator.memory.housekeeper import Housekeeper
 
 
 async def set_up(system: System, home: str, document: dict[str, Any], facts: dict[str, Any]) -> Components:
-    """Prepare this process for components. ``document`` has the settings, ``facts`` what only the daemon knows."""
+    """Prepare this process for components.
+
+    ``document`` has the settings; ``facts`` has the values that only the daemon knows.
+    """
     plain_logs()
     tune()
     config = ClusterConfig(**{**settings(document), "kernel": facts["kernel"]})
@@ -63,7 +66,7 @@ async def set_up(system: System, home: str, document: dict[str, Any], facts: dic
 
 
 def member(components: Components, part: str) -> Actor:
-    """Creates a component for the actor that represents it in the daemon's process."""
+    """Create the component ``part`` in this worker process, at the request of its proxy in the daemon's process."""
     make = components.maker(part)
     assert make is not None, "only what the cluster has is placed"
     return make()
