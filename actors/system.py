@@ -109,6 +109,8 @@ class System(Runtime):
         limits: Limits | None = None,
         store: str | Path | Store | SharedStore | None = None,
     ) -> None:
+        if not (isinstance(drain_seconds, int | float) and drain_seconds >= 0):
+            raise ValueError(f"drain_seconds: expected 0 or more, found {drain_seconds!r}")
         super().__init__(check_node_name(name), seed, tap)
         self.remoting = Remoting(self, network or SocketNetwork(), limits or Limits())
         self.names = Names(self)

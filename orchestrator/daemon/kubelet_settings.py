@@ -31,6 +31,8 @@ EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 RESERVABLE = ("cpu", "memory", "ephemeral-storage")
 NAMESPACED_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.", "net.")
 """The prefixes of the sysctls that a node may allow. Any other sysctl would change the whole machine."""
+MIN_MEMORY_BYTES = 1024**2
+"""A smaller amount lacks its unit, or has m (thousandths) in place of M."""
 MAX_SHUTDOWN_SECONDS = 600
 """The most time that a daemon gives its pods when it stops."""
 
@@ -66,6 +68,10 @@ def settings_of(section: Section, node: str = "") -> NodeSettings:
     for item, amount in (("cpu", cpu), ("memory", memory)):
         if item in values and values[item] <= amount:
             raise ConfigError(f"{place}.{item}", "expected more than systemReserved and kubeReserved take")
+    if values.get("memory", MIN_MEMORY_BYTES) < MIN_MEMORY_BYTES:
+        raise ConfigError(
+            f"{place}.memory", f"expected an amount with a unit, such as 4Gi, found {values['memory']} bytes"
+        )
     return NodeSettings(
         labels=values.get("labels", {}),
         taints=values.get("registerWithTaints", ()),

@@ -91,7 +91,7 @@ class BlockingCluster:
         """Run ``coroutine`` on the cluster's loop and return its result."""
         return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result()
 
-    def fork(self, at: int = 0, *, serve: bool = False) -> BlockingCluster:
+    def fork(self, at: int | str = 0, *, serve: bool = False) -> BlockingCluster:
         """A copy in a thread of its own: ``with cluster.fork() as copy``."""
         source: Any = self.cluster  # This is a ``Cluster``; importing that class here would be circular.
         return BlockingCluster(self.call(source.copier(at, serve=serve)))

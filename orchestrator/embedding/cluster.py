@@ -139,7 +139,7 @@ class Cluster(ClusterVerbs):
         )
 
     @asynccontextmanager
-    async def fork(self, at: int = 0, *, serve: bool = False) -> AsyncIterator[Fork]:
+    async def fork(self, at: int | str = 0, *, serve: bool = False) -> AsyncIterator[Fork]:
         """A copy of this cluster as it is now, or was at the revision ``at``. Raises ``StatusError`` if that is gone.
 
         ``async with cluster.fork() as copy``: nothing that is done to the copy affects this cluster.
@@ -148,9 +148,12 @@ class Cluster(ClusterVerbs):
         async with copy:
             yield copy
 
-    async def copier(self, at: int, *, serve: bool) -> Callable[[], Fork]:
+    async def copier(self, at: int | str, *, serve: bool) -> Callable[[], Fork]:
         from orchestrator.testing.forking import objects_of
 
+        if not str(at).isdecimal():
+            raise ValueError(f"at: expected a revision, such as a resourceVersion, found {at!r}")
+        at = int(at)
         source = self.system.ref("server/recorder") if at and self.config.history else self.store
         with self._asking():
             dump = objects_of((await PastStorage(source, at).range("")).values)

@@ -38,7 +38,7 @@ class NotSimulated(RuntimeError):
         self.part = part
 
     def __str__(self) -> str:
-        return f"{self.fault} needs {self.part}"
+        return f'the fault "{self.fault}" needs {self.part}'
 
 
 class NotServed(RuntimeError):

@@ -23,6 +23,7 @@ from orchestrator.embedding.asked import AskedLog
 from orchestrator.embedding.delayed_watcher import DelayedWatcher
 from orchestrator.embedding.disk import SimulatedDisk
 from orchestrator.embedding.errors import NoSuchNode, NotSimulated
+from orchestrator.embedding.fault_values import check
 from orchestrator.embedding.faults import (
     Ambush,
     ClockSkew,
@@ -201,8 +202,9 @@ class FaultyCluster(Composition):
     async def inject(self, fault: Fault) -> bool:
         """Put ``fault`` into effect. False: there was nothing to kill or cut.
 
-        Raises ``NoSuchNode`` and ``NotSimulated``.
+        Raises ``ValueError``, ``NoSuchNode`` and ``NotSimulated``.
         """
+        check(fault)
         if isinstance(fault, PowerOff | ClockSkew | FailPull) and self.node_factory.runtime != "simulated":
             raise NotSimulated(describe(fault), f"simulated nodes, found the runtime {self.node_factory.runtime}")
         if isinstance(fault, SlowDisk) and fault.seconds and self._disk is None:

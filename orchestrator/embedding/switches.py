@@ -81,7 +81,7 @@ class Switches:
             if path == ADVANCE:
                 return await self._advance(msgspec.json.decode(body, type=Advance))
             return await self._inject(msgspec.json.decode(body, type=Inject))
-        except (msgspec.DecodeError, msgspec.ValidationError, TypeError, NoSuchNode, NotSimulated) as error:
+        except (msgspec.DecodeError, ValueError, TypeError, NoSuchNode, NotSimulated) as error:
             raise errors.bad_request(str(error)) from error
 
     async def _advance(self, asked: Advance) -> Object:
@@ -98,6 +98,15 @@ class Switches:
         method = getattr(self._cluster.faults, asked.fault)
         bound = inspect.signature(method).bind(*asked.arguments, **asked.options)
         types = get_type_hints(method)
-        values = {name: msgspec.convert(value, types[name], strict=False) for name, value in bound.arguments.items()}
+        values = {name: _converted(name, value, types[name]) for name, value in bound.arguments.items()}
         done = await method(**values)
         return {"done": done is not False, "fault": self._cluster.suffered[-1].split("  ")[-1]}
+
+
+def _converted(name: str, value: Any, wanted: Any) -> Any:
+    """Raises ``ValueError``, which names the argument."""
+    try:
+        return msgspec.convert(value, wanted, strict=False)
+    except msgspec.ValidationError as error:
+        expected = {int: "a whole number", float: "a number", bool: "true or false"}.get(wanted, "text")
+        raise ValueError(f"{name}: expected {expected}, found {value!r}") from error

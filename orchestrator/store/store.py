@@ -261,7 +261,7 @@ class Store(Actor):
                 return get(self._machine, query)
             return read(self._machine, query) if isinstance(query, Range) else since(self._machine, query)
         except Unreadable as error:
-            raise Refused(code_of(error.refusal), str(error), error.limit) from None
+            raise Refused(code_of(error.refusal), str(error), (error.asked, error.limit)) from None
 
     async def _read_confirmed(self, query: Get | Range | Since) -> GetReply | RangeReply | SinceReply:
         await self._confirm()
@@ -292,7 +292,7 @@ class Store(Actor):
             if watch.revision:
                 check_revision(self._machine, after)
         except Unreadable as error:
-            raise Refused(code_of(error.refusal), str(error), error.limit) from None
+            raise Refused(code_of(error.refusal), str(error), (error.asked, error.limit)) from None
         missed = self._machine.history.after(after) if watch.revision else []
         self.context.watch(watch.subscriber)
         return WatchReply(self._watches.open(watch, current, missed), current)

@@ -18,6 +18,7 @@ from orchestrator.apiserver.keys import split_key
 from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS, STATEFULSETS
 from orchestrator.embedding.verbs import ClusterVerbs
 from orchestrator.store.protocol import Value
+from orchestrator.testing.fork_devices import restore_allocations
 from orchestrator.testing.recorded import Skipped, clean, restore
 
 SCALED = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet")
@@ -31,8 +32,10 @@ MADE_BY_A_COPY = ("componentstatuses", "controllerrevisions", "endpoints", "endp
 """Resources that the components of the copy maintain themselves."""
 OBJECT_PARTS = 3
 """The number of parts of an encoded object. Values with fewer parts are the server's internal records."""
+START_SECONDS = 30.0
+"""How long restored pods may take to become ready, besides the delays of their probes."""
 LOOK_SECONDS = 5.0
-"""Interval between checks of the pods on nodes without power."""
+"""Interval between checks of pods that start, or whose node has no power."""
 
 
 def objects_of(values: Iterable[Value]) -> list[Object]:
@@ -57,7 +60,7 @@ async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> lis
     """Restore the objects of a dump. Returns what was left out, and why."""
     everything = [obj for obj in dump if not _is_over(obj)]
     own = [obj for obj in everything if controller_of(obj["metadata"]) is None]
-    first = [_without_replicas(obj) for obj in own if obj["kind"] not in ("Pod", *LATE)]
+    first = [_without_replicas(obj) for obj in own if obj["kind"] not in ("Pod", "ResourceSlice", *LATE)]
     skipped = await restore(cluster, first)
     await cluster.settle()
     labels = await _labels(cluster)
@@ -66,7 +69,9 @@ async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> lis
         await cluster.delete(obj["kind"].lower(), obj["metadata"]["name"], namespace=obj["metadata"]["namespace"])
     await cluster.settle()
     deployments = _deployments(obj for obj in everything if obj["kind"] == "ReplicaSet")
-    for pod in [obj for obj in everything if obj["kind"] == "Pod"]:
+    pods = [obj for obj in everything if obj["kind"] == "Pod"]
+    # Pending pods come last, or the scheduler would give them the room of the others.
+    for pod in sorted(pods, key=lambda one: not one["spec"].get("nodeName")):
         made = placed(pod, labels, deployments)
         if made is None:
             continue
@@ -74,9 +79,36 @@ async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> lis
             await cluster.client.create(PODS, made, made["metadata"]["namespace"])
         except StatusError as refusal:
             skipped.append(Skipped(f"Pod {_key(pod)}", str(refusal)))
-    skipped += await restore(cluster, [obj for obj in own if obj["kind"] in (*SCALED, *LATE)])
+    skipped += await restore_allocations(cluster, (obj for obj in everything if obj["kind"] == "ResourceClaim"))
+    slices = [_without_owners(obj) for obj in everything if obj["kind"] == "ResourceSlice"]
+    skipped += await restore(cluster, [*slices, *(obj for obj in own if obj["kind"] in (*SCALED, *LATE))])
     await cluster.settle()
+    await _until_as_ready(cluster, pods, deployments)
     return skipped
+
+
+async def _until_as_ready(cluster: ClusterVerbs, pods: Sequence[Object], deployments: dict[str, str]) -> None:
+    """Waits until each workload has as many ready pods as in the original: probes and mounts take their time."""
+    wanted = picture(pods, deployments)
+    end = cluster.age() + START_SECONDS + max(map(_probe_delays, filter(_is_ready, pods)), default=0)
+    while cluster.age() < end:
+        found = await look(cluster)
+        if all(found[name].total >= workload.total for name, workload in wanted.items() if name in found):
+            return
+        await cluster.advance(LOOK_SECONDS)
+        await cluster.settle()
+
+
+def _probe_delays(pod: Object) -> int:
+    """The longest time for which ``initialDelaySeconds`` can keep the pod from being ready."""
+    containers = (*(pod["spec"].get("initContainers") or ()), *pod["spec"]["containers"])
+    probes = (one.get(kind) or {} for one in containers for kind in ("startupProbe", "readinessProbe"))
+    return sum(probe.get("initialDelaySeconds", 0) for probe in probes)
+
+
+def _without_owners(obj: Object) -> Object:
+    """A driver makes the Node the owner of a ResourceSlice. The copy has no driver that would create it again."""
+    return {**obj, "metadata": {name: value for name, value in obj["metadata"].items() if name != "ownerReferences"}}
 
 
 def _is_over(obj: Object) -> bool:
@@ -173,8 +205,10 @@ def picture(pods: Sequence[Object], deployments: dict[str, str]) -> Picture:
         if kind == "ReplicaSet" and f"{space}/{name}" in deployments:
             kind, name = "Deployment", deployments[f"{space}/{name}"]
         ready, waiting, every = found.setdefault(f"{kind.lower()} {space}/{name}", ({}, [], []))
-        every.append(_key(pod))
-        if _is_ready(pod):
+        deleted = pod["metadata"].get("deletionTimestamp")
+        if not deleted:
+            every.append(_key(pod))
+        if _is_ready(pod) and not deleted:
             node = pod["spec"].get("nodeName", "")
             ready[node] = ready.get(node, 0) + 1
         else:

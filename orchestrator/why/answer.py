@@ -26,6 +26,7 @@ from orchestrator.client.kinds import (
     PODS,
     REPLICASETS,
     REPLICATIONCONTROLLERS,
+    RESOURCECLAIMS,
     RESOURCEQUOTAS,
     SERVICES,
     STATEFULSETS,
@@ -34,6 +35,7 @@ from orchestrator.client.kinds import (
 from orchestrator.why.autoscaler import why_autoscaler
 from orchestrator.why.budget import why_budget, why_drain
 from orchestrator.why.deletion import why_deleting
+from orchestrator.why.devices import why_resource_claim
 from orchestrator.why.gone import why_gone
 from orchestrator.why.job import why_cronjob, why_job
 from orchestrator.why.other import why_conditions, why_quota, why_request
@@ -95,6 +97,7 @@ KINDS: dict[Kind, Diagnosis] = {
     SERVICES: why_service,
     INGRESSES: why_ingress,
     PERSISTENTVOLUMECLAIMS: why_claim,
+    RESOURCECLAIMS: why_resource_claim,
     HORIZONTALPODAUTOSCALERS: why_autoscaler,
     PODDISRUPTIONBUDGETS: why_budget,
     PERSISTENTVOLUMES: _at_once(why_volume),

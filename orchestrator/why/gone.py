@@ -12,6 +12,8 @@ from orchestrator.why.pod import DISRUPTED
 from orchestrator.why.search import Reason, Search, get, lacks
 from orchestrator.why.text import author, condition, place
 
+MIRROR = "kubernetes.io/config.mirror"
+"""The annotation of a pod that stands for a static pod."""
 BUILT_IN = {one.kind: one for one in vars(kinds).values() if isinstance(one, Kind)}
 
 
@@ -30,6 +32,11 @@ def why_gone(title: str, where: str, versions: Sequence[Object]) -> Search[Reaso
     if node and last["by"].endswith("/pod-garbage-collector") and (yield from lacks(NODES, node)):
         again = "Its workload replaces it, if it has one; otherwise create it again, for another node."
         return Reason(f"{said}, because its node {node} does not exist (spec.nodeName)", again)
+    if MIRROR in (meta.get("annotations") or {}) and last["by"].startswith("system:node:"):
+        return Reason(
+            f"{said}. It was a static pod, and its node has no valid manifest for it now",
+            f"Look into the staticPodPath of {node}; podium why node/{node} names a manifest that is invalid.",
+        )
     disrupted = condition(last["object"], "DisruptionTarget") if title.startswith("pod/") else None
     if disrupted is not None and disrupted["status"] == "True":
         return Reason(

@@ -3,11 +3,26 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.kinds import NODES
-from orchestrator.why.search import Reason
-from orchestrator.why.text import condition, is_true, listing, sentence, taint_text, title
+from orchestrator.client.kinds import EVENTS, NODES
+from orchestrator.why.search import Reason, Search, items
+from orchestrator.why.text import condition, is_true, last_seen, listing, sentence, taint_text, title
 
+STATIC = ("InvalidStaticPod", "FailedMirrorPod")
 PRESSURE = {"MemoryPressure": "memory", "DiskPressure": "disk space", "PIDPressure": "process ids"}
+
+
+def why_static_pods(node: Object) -> Search[Reason | None]:
+    """The newest event about a static pod that the node ignored or could not show. Events are kept for an hour."""
+    about = f"involvedObject.kind=Node,involvedObject.name={node['metadata']['name']}"
+    events = yield from items(EVENTS, "default", fields=about)
+    event = max((one for one in events if one.get("reason") in STATIC), key=last_seen, default=None)
+    if event is None:
+        return None
+    return Reason(
+        f"{title(NODES, node)} works, but reported a problem with a static pod at {last_seen(event)}: "
+        f"{sentence(event.get('message', ''))}",
+        "Correct the manifest, unless that is done; the node reads it again by itself.",
+    )
 
 
 def why_node(node: Object) -> Reason | None:

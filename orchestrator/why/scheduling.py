@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PODS
+from orchestrator.why.devices import why_no_devices
 from orchestrator.why.node import why_node
 from orchestrator.why.search import Reason, Search, get, items, lacks
 from orchestrator.why.storage import claim_of, users_of, why_claim
@@ -26,7 +27,7 @@ def why_unscheduled(pod: Object) -> Search[Reason | None]:
         return None
     name = title(PODS, pod)
     if scheduled is None:
-        claim = yield from _unbound_claim(pod)
+        claim = (yield from _unbound_claim(pod)) or (yield from why_no_devices(pod))
         if claim is not None:
             return claim
         scheduler = pod["spec"].get("schedulerName", "default-scheduler")
@@ -43,7 +44,7 @@ def why_unscheduled(pod: Object) -> Search[Reason | None]:
         return Reason(
             f"{name} may not be scheduled yet: spec.schedulingGates has {gates}", "Its controller removes them."
         )
-    claim = yield from _unbound_claim(pod)
+    claim = (yield from _unbound_claim(pod)) or (yield from why_no_devices(pod))
     if claim is not None:
         return claim
     nodes = yield from items(NODES)
@@ -71,7 +72,14 @@ def _unbound_claim(pod: Object) -> Search[Reason | None]:
     for volume in pod["spec"].get("volumes") or ():
         name = claim_of(pod, volume)
         claim = (yield from get(PERSISTENTVOLUMECLAIMS, name, namespace)) if name else None
-        if claim is not None:
+        found: Reason | None
+        if claim is not None and "ephemeral" in volume and not _owns(pod, claim):
+            found = Reason(
+                f"{title(PODS, pod)} needs a new persistentvolumeclaim/{name} for its ephemeral volume "
+                f"{volume['name']}, and a claim of that name exists",
+                "Delete that claim, or give the pod or the volume another name.",
+            )
+        elif claim is not None:
             found = yield from _unusable(pod, claim)
         elif name and (yield from lacks(PERSISTENTVOLUMECLAIMS, name, namespace)):
             refused = yield from latest_event(pod, "FailedBinding")
@@ -85,6 +93,10 @@ def _unbound_claim(pod: Object) -> Search[Reason | None]:
         if found is not None:
             return found
     return None
+
+
+def _owns(pod: Object, claim: Object) -> bool:
+    return any(one["uid"] == pod["metadata"]["uid"] for one in claim["metadata"].get("ownerReferences") or ())
 
 
 def _unusable(pod: Object, claim: Object) -> Search[Reason | None]:
@@ -112,20 +124,23 @@ def _refused(name: str, pod: Object, nodes: Sequence[Object], message: str, *, p
         counted = [one for one in counted if "NodeAffinity" not in one[1] and "affinity/selector" not in one[1]]
     if not counted:
         return Reason(f"{name} fits no node: {message}", COMPARE)
+    total = len(nodes)
     matching = [node for node in nodes if (pod["spec"].get("nodeSelector") or {}).items() <= labels(node).items()]
     # Report why the nodes that match the nodeSelector reject the pod, not that the other nodes do not match.
     if matching and len(matching) < len(nodes):
         rest = [one for one in counted if "affinity/selector" not in one[1]]
         if rest and len(rest) < len(counted):
             counted, nodes = rest, matching
+            # Taints are checked before the selector, so the counts can include nodes that do not match it.
+            total = total if sum(number for number, _ in rest) > len(matching) else len(matching)
     counted.sort(key=lambda one: -one[0])
     count, first = counted[0]
     found = _explained(name, pod, nodes, first)
     if len(counted) == 1:
         return found
     others = listing(f"{_VERB.sub('', text)} ({number})" for number, text in counted[1:])
-    word = "also" if sum(number for number, _ in counted) > len(nodes) else "the others:"
-    return Reason(f"{found.sentence} ({count} of {len(nodes)} nodes; {word} {others})", found.next)
+    word = "also" if sum(number for number, _ in counted) > total else "the others:"
+    return Reason(f"{found.sentence} ({count} of {total} nodes; {word} {others})", found.next)
 
 
 def _explained(name: str, pod: Object, nodes: Sequence[Object], reason: str) -> Reason:

@@ -272,3 +272,9 @@ async def test_the_wait_for_a_signal_ends_with_the_system() -> None:
         assert await system.until_signal() is None
         assert await system.until_signal() is None
     await stopping
+
+
+@pytest.mark.parametrize("seconds", [None, "5", -1, float("nan")])
+def test_an_invalid_time_is_refused(seconds) -> None:
+    with pytest.raises(ValueError, match="drain_seconds: expected 0 or more"):
+        System(drain_seconds=seconds)

@@ -82,6 +82,7 @@ def test_a_relative_path_begins_at_the_file(tmp_path: Path) -> None:
         ("evictionHard: {pid.available: 120%}", "expected 0% to 100%"),
         ("allowedUnsafeSysctls: [vm.swappiness]", "each pod has for itself"),
         ("imageGCLowThresholdPercent: 90", "at most the high one, 85"),
+        ("memory: 4", "an amount with a unit, such as 4Gi, found 4 bytes"),
         ("imageMaximumGCAge: 1m", "more than imageMinimumGCAge"),
         ("shutdownGracePeriod: 30", "expected a duration"),
         ("shutdownGracePeriod: 1h", "at most 600s"),

@@ -6,7 +6,9 @@ import pytest
 
 from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.apimachinery.errors import StatusError
-from tests.why.situations import workload
+from tests.why import further
+from tests.why.parts import all_of, object_
+from tests.why.situations import job, pod, workload
 
 pytestmark = pytest.mark.slow
 WEB = workload(more="replicas: 3")
@@ -33,15 +35,75 @@ async def test_a_copy_has_each_pod_on_its_node_and_loses_one_alone(cluster: Clus
 async def test_a_copy_is_of_an_earlier_revision_and_its_containers_behave_alike(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(pull_error="manifest unknown"), image="gone:*"))
     await cluster.apply(WEB)
-    then = int((await cluster.wait("deployment/web", "Available")).metadata.resourceVersion)
+    then = (await cluster.wait("deployment/web", "Available")).metadata.resourceVersion
     await cluster.delete("deployment/web")
     async with cluster.fork(at=then) as copy:
         await copy.apply(workload(more="replicas: 3", image="gone:1"))
         await copy.settle()
         assert "older pods still serve" in await copy.why("deployment/web")
-    with pytest.raises(StatusError, match="Too large resource version"):
+    with pytest.raises(StatusError, match=r"Too large resource version: 1000000000, current: [1-9]"):
         async with cluster.fork(at=10**9):
             pass
+
+
+async def test_pods_of_a_killed_node_do_not_count_as_ready(cluster: Cluster) -> None:
+    await cluster.apply(WEB)
+    await cluster.wait("deployment/web", "Available")
+    async with cluster.fork() as copy:
+        await copy.faults.kill("node-1")
+        (line,) = await copy.changes()
+    assert line.startswith("deployment default/web: 3 ready; left node-1 (1)")
+    assert line.endswith("1 replaced")
+
+
+async def test_pods_that_take_time_to_become_ready_are_no_change(cluster: Cluster) -> None:
+    scratch = "{accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}"
+    await cluster.apply(
+        pod("own", spec=f"volumes: [{{name: v, ephemeral: {{volumeClaimTemplate: {{spec: {scratch}}}}}}}]")
+    )
+    probe = "readinessProbe: {tcpSocket: {port: 80}, initialDelaySeconds: 90}"
+    await cluster.apply(workload("DaemonSet", container=probe))
+    await cluster.advance(minutes=3)
+    async with cluster.fork() as copy:
+        assert {name: one.total for name, one in copy.before.items()} == {
+            "daemonset default/web": 3,
+            "pod default/own": 1,
+        }
+        await copy.advance(minutes=3)
+        assert await copy.changes() == []
+
+
+TEMPLATE = "spec: {spec: {devices: {requests: [{name: one, exactly: {deviceClassName: gpu}}]}}}"
+EXTENDED = "resources: {limits: {deviceclass.resource.kubernetes.io/gpu: 1}}"
+
+
+@pytest.mark.parametrize(
+    "holder",
+    [
+        pod("holder", spec=further.FROM_TEMPLATE),
+        all_of(further.device_claim(), pod("holder", spec=further.USES_DEVICE)),
+        pod("holder", container=EXTENDED),
+        workload(template=further.FROM_TEMPLATE),
+    ],
+    ids=["template", "claim", "extended", "deployment"],
+)
+async def test_a_device_stays_with_its_pod(cluster: Cluster, holder: str) -> None:
+    template = object_("ResourceClaimTemplate", "gpu", TEMPLATE, further.DRA)
+    await cluster.apply(all_of(further.GPUS, further.ONE_GPU, template, holder))
+    await cluster.advance(seconds=10)
+    (first,) = await places(cluster)
+    await cluster.apply(job().replace("restartPolicy", f"{further.FROM_TEMPLATE}, restartPolicy"))
+    await cluster.apply(pod("a-rival", spec=further.FROM_TEMPLATE))
+    await cluster.advance(seconds=10)
+    async with cluster.fork() as copy:
+        await copy.advance(seconds=30)
+        assert copy.skipped == []
+        assert [one.metadata.name for one in await copy.list("pods") if one.spec.get("nodeName")] == [first]
+        await copy.delete("pod", first)
+        await copy.advance(seconds=60)
+        placed = [one.metadata.name for one in await copy.list("pods") if one.spec.get("nodeName")]
+        assert placed
+        assert first not in placed
 
 
 def test_code_without_an_event_loop_forks_too() -> None:

@@ -35,6 +35,17 @@ NO_SERVER += "insecureSkipTLSVerify: true, service: {name: web, namespace: serve
 HOOK = "webhooks: [{name: a.example.com, admissionReviewVersions: [v1], sideEffects: None, rules: [], "
 HOOK += "clientConfig: {service: {name: web, namespace: webhook-without-a-server}}}]"
 IMPATIENT = "{key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 1}"
+DRA = "resource.k8s.io/v1"
+GPUS = object_("DeviceClass", "gpu", "spec: {}", DRA)
+POOL = "pool: {name: node-1, generation: 1, resourceSliceCount: 1}"
+ONE_GPU = object_(
+    "ResourceSlice",
+    "gpus",
+    f"spec: {{driver: gpu.example.com, nodeName: node-1, {POOL}, devices: [{{name: gpu-0}}]}}",
+    DRA,
+)
+USES_DEVICE = "resourceClaims: [{name: gpu, resourceClaimName: gpu}]"
+FROM_TEMPLATE = "resourceClaims: [{name: gpu, resourceClaimTemplateName: gpu}]"
 POLICY = """
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -48,6 +59,11 @@ kind: ValidatingAdmissionPolicyBinding
 metadata: {name: no-latest}
 spec: {policyName: no-latest, validationActions: [Deny]}
 """
+
+
+def device_claim(wanted: str = "gpu", selector: str = "true", name: str = "gpu") -> str:
+    exactly = f'{{deviceClassName: {wanted}, selectors: [{{cel: {{expression: "{selector}"}}}}]}}'
+    return object_("ResourceClaim", name, f"spec: {{devices: {{requests: [{{name: one, exactly: {exactly}}}]}}}}", DRA)
 
 
 def binding(role: str, account: str) -> str:
@@ -229,8 +245,39 @@ TOGETHER = [
         workload("StatefulSet", more="replicas: 0"),
     ),
     asked("deleted with its deployment", "deployment/web", workload(), act=deletes("deployment/web")),
+    asked("template of a claim is missing", "pod/web", pod(spec=FROM_TEMPLATE)),
+    asked("resource claim is missing", "pod/web", pod(spec=USES_DEVICE)),
+    asked("device class is missing", "pod/web", device_claim("tpu"), pod(spec=USES_DEVICE)),
+    asked("claim of a missing device class", "resourceclaim/gpu", device_claim("tpu")),
+    asked(
+        "name of an ephemeral claim is taken",
+        "pod/web",
+        claim("").replace("name: data", "name: web-v"),
+        pod(spec=f"volumes: [{{name: v, ephemeral: {{volumeClaimTemplate: {{spec: {SCRATCH}}}}}}}]"),
+    ),
 ]
 ALONE = [
+    asked("no device is offered", "pod/web", all_of(GPUS, device_claim()), pod(spec=USES_DEVICE)),
+    asked("resource claim without a pod", "resourceclaim/gpu", all_of(GPUS, ONE_GPU, device_claim())),
+    asked(
+        "no device matches",
+        "pod/web",
+        all_of(GPUS, ONE_GPU, device_claim(selector="device.driver == 'other'")),
+        pod(spec=USES_DEVICE),
+    ),
+    asked(
+        "selector of a device fails",
+        "pod/web",
+        all_of(GPUS, ONE_GPU, device_claim(selector="device.attributes['gpu.example.com'].size == 1")),
+        pod(spec=USES_DEVICE),
+    ),
+    asked(
+        "device is taken",
+        "resourceclaim/gpu",
+        all_of(GPUS, ONE_GPU, device_claim(), device_claim(name="first")),
+        pod("first", spec=USES_DEVICE.replace("ClaimName: gpu", "ClaimName: first")),
+        pod(spec=USES_DEVICE),
+    ),
     asked(
         "no room for a resize",
         "pod/web",

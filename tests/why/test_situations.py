@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from orchestrator import Cluster
+from tests.why.parts import object_
 from tests.why.situations import SITUATIONS, Situation, pod
 
 
@@ -47,3 +48,24 @@ async def test_a_load_balancer_without_an_address_says_why() -> None:
         assert "all of the setting loadBalancerAddresses are in use" in await cluster.why("service/second")
         assert "192.0.2.8 (spec.loadBalancerIP) is not a free one" in await cluster.why("service/asking")
         assert "load balancers of the class example.com/lb" in await cluster.why("service/foreign")
+
+
+async def test_static_pods_are_explained_by_their_manifests(tmp_path) -> None:
+    (tmp_path / "web.yaml").write_text(pod())
+    async with Cluster(nodes=1, clock="virtual", kubelet={"staticPodPath": str(tmp_path)}) as cluster:
+        await cluster.wait("pod/web-node-1", "Ready")
+        assert await cluster.why("node/node-1") == ""
+        (tmp_path / "web.yaml").unlink()
+        (tmp_path / "broken.yaml").write_text("kind: Pod")
+        await cluster.advance(seconds=60)
+        assert "It was a static pod, and its node has no valid manifest" in await cluster.why("pod/web-node-1")
+        assert "broken.yaml: expected an object with apiVersion v1" in await cluster.why("node/node-1")
+
+
+@pytest.mark.cluster(nodes=3)
+async def test_nodes_that_a_selector_leaves_out_are_counted_if_their_taints_are(cluster: Cluster) -> None:
+    await cluster.apply(object_("Node", "node-3", "spec: {taints: [{key: gpu, effect: NoSchedule}]}"))
+    large, pinned = "resources: {requests: {cpu: 900}}", "nodeSelector: {kubernetes.io/hostname: node-1}"
+    await cluster.apply(pod(container=large, spec=pinned))
+    await cluster.advance(seconds=5)
+    assert "(1 of 3 nodes; the others: untolerated taint(s) (1))" in await cluster.why("pod/web")

@@ -420,7 +420,7 @@ async def _refusing(work: Awaitable[T]) -> T:
     try:
         return await work
     except Unreadable as error:
-        raise Refused(code_of(error.refusal), str(error), error.limit) from None
+        raise Refused(code_of(error.refusal), str(error), (error.asked, error.limit)) from None
     except EtcdRefused as error:
         codes = {COMPACTED: "compacted", NO_LEASE: "lease", LEASE_EXISTS: "lease exists"}
         raise Refused(codes.get(error.message, "invalid"), error.message) from None

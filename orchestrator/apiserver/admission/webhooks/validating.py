@@ -40,7 +40,8 @@ class Validating:
             await self._call_all(write, chosen)
 
     async def _call_all(self, write: Write, chosen: Sequence[Invocation]) -> None:
-        objects = {each.resource.api_version: self._encoded(write, each) for each in chosen}
+        by_version = {each.resource.api_version: each for each in chosen}
+        objects = {version: self._encoded(write, each) for version, each in by_version.items()}
         refusals: list[errors.StatusError] = []
 
         async def call(invocation: Invocation, index: int) -> None:
