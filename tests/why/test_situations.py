@@ -50,18 +50,6 @@ async def test_a_load_balancer_without_an_address_says_why() -> None:
         assert "load balancers of the class example.com/lb" in await cluster.why("service/foreign")
 
 
-async def test_static_pods_are_explained_by_their_manifests(tmp_path) -> None:
-    (tmp_path / "web.yaml").write_text(pod())
-    async with Cluster(nodes=1, clock="virtual", kubelet={"staticPodPath": str(tmp_path)}) as cluster:
-        await cluster.wait("pod/web-node-1", "Ready")
-        assert await cluster.why("node/node-1") == ""
-        (tmp_path / "web.yaml").unlink()
-        (tmp_path / "broken.yaml").write_text("kind: Pod")
-        await cluster.advance(seconds=60)
-        assert "It was a static pod, and its node has no valid manifest" in await cluster.why("pod/web-node-1")
-        assert "broken.yaml: expected an object with apiVersion v1" in await cluster.why("node/node-1")
-
-
 @pytest.mark.cluster(nodes=3)
 async def test_nodes_that_a_selector_leaves_out_are_counted_if_their_taints_are(cluster: Cluster) -> None:
     await cluster.apply(object_("Node", "node-3", "spec: {taints: [{key: gpu, effect: NoSchedule}]}"))

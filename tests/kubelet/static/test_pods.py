@@ -9,10 +9,12 @@ from typing import Any
 
 import pytest
 
-from orchestrator.client.kinds import EVENTS, NAMESPACES, NODES, PODS
+from orchestrator.client.kinds import EVENTS, NAMESPACES, NODES, PODS, Kind
 from orchestrator.client.node_usage import PodStats
 from orchestrator.composition.cluster import Cluster
+from orchestrator.composition.identities import MASTERS
 from orchestrator.daemon.config import ClusterConfig
+from orchestrator.embedding.reasons import find_reason
 from orchestrator.kubelet.runtime.runtime import State
 from tests.kubelet.static.test_manifests import WEB
 
@@ -130,6 +132,19 @@ async def test_a_pod_runs_while_its_mirror_is_refused(cluster: Cluster, tmp_path
     await cluster.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "late"}})
     await asyncio.sleep(5)
     assert (await cluster.client.get(PODS, NAME, "late"))["status"]["phase"] == "Running"
+
+
+async def test_why_names_the_manifests(cluster: Cluster, tmp_path: Path) -> None:
+    async def why(kind: Kind, name: str, namespace: str = "") -> str:
+        found = await find_reason(cluster.client, cluster.api, MASTERS, kind, name, namespace)
+        return "" if found is None else found.line
+
+    assert await why(NODES, "node-1") == ""
+    (tmp_path / "web.yaml").unlink()
+    (tmp_path / "broken.yaml").write_text("kind: Pod")
+    await asyncio.sleep(30)
+    assert "It was a static pod, and its node has no valid manifest" in await why(PODS, NAME, "default")
+    assert "broken.yaml: expected an object with apiVersion v1" in await why(NODES, "node-1")
 
 
 async def test_a_node_without_manifests_deletes_a_mirror_and_does_not_run_it() -> None:
