@@ -59,7 +59,7 @@ if TYPE_CHECKING:
     from orchestrator.scheduler.outcome import Outcome, Refusal, VolumeWork
 
 MAX_BATCHES = 4
-"""Batches of bindings in flight. When all are in use, pods stay in the queue."""
+"""The most batches of bindings in flight. At this limit, pods stay in the queue."""
 POD_PREEMPTED = "PreemptionByScheduler"
 UNANSWERED = 0
 """Status code of a request that got no answer."""
@@ -129,7 +129,7 @@ class Scheduler(Actor):
         self._batches = 0
         self._cycling = False
         self._following = False
-        """Whether the free storage of drivers is followed, or will be soon."""
+        """True once the watch of CSIStorageCapacities has been requested."""
         self._timer: Any = None
 
     async def start(self) -> None:

@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 from orchestrator.scheduler.terms import Labels, NamespaceLabels, PodSelector, PodTerm, PodTerms
 
 MAX_COUNTERS = 512
-"""Counters kept up to date. Each takes 4 bytes for each node."""
+"""The most counters that are kept up to date. Each takes 4 bytes for each node."""
 
 Counts = NDArray[np.int32]
 ClassKey = tuple[str, frozenset[tuple[str, str]]]

@@ -36,7 +36,7 @@ from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
 GROUPED_RUN = 4
 """For runs of fewer pods, grouping the nodes costs more than it saves."""
 MAX_RUN = 512
-"""Pods placed by one evaluation. The snapshot is updated between runs."""
+"""The most pods that one evaluation of filters and scores (a run) places. The snapshot is updated between runs."""
 
 Heap = list[tuple[float, int]]
 """(negative sum of score and tie-breaking fraction, column)"""

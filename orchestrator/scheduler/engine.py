@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from orchestrator.scheduler.devices.bindings import ClaimBindings
 
 MAX_BATCH = 512
-"""Pods decided in one call and bound in one batch. The actor handles other messages in between."""
+"""The most pods that are scheduled in one call and bound in one batch. The actor handles messages in between."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -405,7 +405,10 @@ class Engine:
             self._wake(Event(Change.DEVICES), now)
 
     def claims_written(self, work: ClaimWork, error: str, now: float) -> None:
-        """The writes have ended, and ``device_object`` got the claims as written. ``error`` is "" for success."""
+        """Reports that a pod's ResourceClaim writes have ended; ``error`` is "" for success.
+
+        The caller must first pass the written claims to ``device_object``.
+        """
         self._claim_bindings().written(work, error)
         if error:
             self._wake(Event(Change.DEVICES), now)

@@ -197,7 +197,7 @@ class Profile:
     scores: tuple[Weighted, ...]
     spreading: DefaultSpreading = SYSTEM_SPREADING
     preemption: Candidates | None = field(default=Candidates())
-    """If it is None, pods of this profile never preempt others."""
+    """How many candidate nodes preemption evaluates; None if pods of this profile never preempt others."""
     gates: bool = True
     """Whether scheduling gates hold pods back."""
     volume_seconds: float = 600.0

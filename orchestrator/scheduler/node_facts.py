@@ -17,7 +17,7 @@ from orchestrator.scheduler.taints import Taint, taints
 from orchestrator.scheduler.terms import Labels
 
 MAX_ALLOCATABLES = 256
-"""Distinct sets of allocatable resources kept."""
+"""The most distinct sets of allocatable resources that are cached."""
 TOPOLOGY_LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 _NO_IMAGES: dict[str, int] = {}
 
@@ -34,7 +34,7 @@ class NodeFacts:
     images: Mapping[str, int]
     """Size in bytes by image name. An image can have several names."""
     topology: tuple[tuple[str, str], ...] = ()
-    """Its labels that are copied to its pods."""
+    """The node's zone and region labels, which are copied to its pods."""
 
 
 def node_facts(node: Object) -> NodeFacts:

@@ -38,7 +38,7 @@ class ClaimWork:
     assignment: Assignment
     plan: ClaimPlan
     extended_name: str
-    """The name of the claim for its extended resources, if the plan has one."""
+    """The name of the ResourceClaim for the pod's extended resources, if the plan has such a claim."""
 
     def claims(self) -> list[str]:
         """The keys of the claims; that for extended resources is last."""

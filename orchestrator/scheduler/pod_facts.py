@@ -13,10 +13,10 @@ from orchestrator.scheduler.terms import Labels
 
 FINISHED = ("Succeeded", "Failed")
 MAX_READ = 512
-"""Decoded statuses kept, about 1 KB each. Unbound pods of one template have equal statuses."""
+"""The most decoded pod statuses that are cached, about 1 KB each. Unbound pods of a template have equal statuses."""
 MAX_RESTS = 2048
-"""Decoded specs kept by their encoded bytes, which the caches hold anyway. Pods of a template on one node share
-them."""
+"""The most decoded pod specs that are cached, keyed by their encoded bytes, which the informers hold anyway.
+Pods of a template on one node share them."""
 
 
 class ClaimStatus(msgspec.Struct, frozen=True, gc=False):

@@ -133,7 +133,7 @@ class SchedulingQueue:
         return QueueStatistics(len(self._active), len(self._backoff), waiting)
 
     def _oldest(self) -> Iterable[Waiting]:
-        """The pod of each shape that was tried first."""
+        """For each group of unschedulable pods with the same shape and rejecting filters, its oldest entry."""
         return (next(iter(alike.values())) for alike in self._alike())
 
     def _alike(self) -> Iterable[dict[str, Waiting]]:

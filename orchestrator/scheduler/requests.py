@@ -18,9 +18,9 @@ Amounts = dict[str, int]
 SCORED_CPU_MILLI = 100
 """The request that scoring assumes for a container without a cpu request, so that such pods spread too."""
 SCORED_MEMORY_BYTES = 200 * 1024 * 1024
-"""The same for memory."""
+"""The request that scoring assumes for a container without a memory request."""
 QUANTITY_CACHE = 4096
-"""Distinct quantities kept parsed."""
+"""The most parsed quantities that are cached."""
 
 POD_LEVEL = ("cpu", "memory")
 _SCORED_DEFAULTS = {"cpu": SCORED_CPU_MILLI, "memory": SCORED_MEMORY_BYTES}

@@ -16,7 +16,7 @@ from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
 
 DEEP_LEVELS = 16
-"""Levels of one column that are computed at once."""
+"""How many successive scores of one node (after one more pod, two more, and so on) are computed at once."""
 WIDE_AFTER = 3
 """Once more columns than this have needed the same level, that level is computed for all columns at once."""
 

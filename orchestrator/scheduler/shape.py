@@ -98,7 +98,7 @@ class Shape:
     device_claims: DeviceClaims | None = None
     """The pod's ResourceClaims. A pending pod that has any does not share its shape with other pods."""
     extended: bool = False
-    """Whether it requests an extended resource, which a DeviceClass may provide."""
+    """Whether the pod requests an extended resource, which a DeviceClass may provide."""
 
 
 def placement_spec(spec: Object, pod: str = "") -> Object:

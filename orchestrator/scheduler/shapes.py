@@ -14,7 +14,7 @@ from orchestrator.scheduler.siblings import Siblings
 from orchestrator.scheduler.terms import SYSTEM_SPREADING
 
 MAX_SHAPES = 4096
-"""Shapes kept, about 3 KB each. The least recently used ones are dropped."""
+"""The most shapes that are cached, about 3 KB each. The least recently used ones are dropped."""
 EPHEMERAL = b"\xa9ephemeral"
 """The field name of an ephemeral volume in an encoded spec. The claims of such a pod are named after it, so pods that
 differ only in name do not share a shape."""

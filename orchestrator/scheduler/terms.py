@@ -15,7 +15,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 
 SELECTOR_CACHE = 4096
-"""Distinct label selectors kept parsed."""
+"""The most parsed label selectors that are cached."""
 
 HOSTNAME = "kubernetes.io/hostname"
 ZONE = "topology.kubernetes.io/zone"

@@ -19,7 +19,7 @@ from orchestrator.why.search import ReadChange, ReadPast, Reason, Search, Subjec
 from orchestrator.why.text import author
 
 LAST_CHANGES = 4
-"""Changes of the object's spec or metadata that are shown, and as many of its status."""
+"""The most changes of the object's spec or metadata that are shown. The same limit applies to status changes."""
 SEARCHED = 24
 """The number of recent versions that are searched for changes of the status."""
 MAX_CAUSES = 8

@@ -36,7 +36,7 @@ def why_no_devices(pod: Object) -> Search[Reason | None]:
 
 
 def why_resource_claim(claim: Object) -> Search[Reason | None]:
-    """None for a claim that has its devices."""
+    """Explains why a ResourceClaim has no devices; None if it is allocated."""
     if (claim.get("status") or {}).get("allocation"):
         return None
     meta, name = claim["metadata"], title(RESOURCECLAIMS, claim)

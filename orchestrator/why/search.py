@@ -48,7 +48,7 @@ class ReadPast(msgspec.Struct, frozen=True):
 
 
 class Subject(msgspec.Struct, frozen=True):
-    """An object, by its name."""
+    """Identifies an object by kind, namespace and name."""
 
     kind: Kind
     namespace: str
@@ -73,7 +73,7 @@ class ReadLog(msgspec.Struct, frozen=True):
     pod: str
     container: str
     previous: bool
-    """The log of the run before the current one."""
+    """Whether to read the log of the container's previous run instead of the current one."""
 
 
 Wanted = Read | Lacks | ReadPast | ReadChange | ReadLog

@@ -86,7 +86,7 @@ def why_claim(claim: Object, *, used: bool = False) -> Search[Reason | None]:
         )
     if found is not None and found.get("volumeBindingMode") == "WaitForFirstConsumer":
         if used and SELECTED not in (claim["metadata"].get("annotations") or {}):
-            return None  # the scheduler binds it when a node is found
+            return None  # the scheduler binds the claim when it finds a node for the pod
         if not used:
             return Reason(
                 f"{name} gets its volume when a pod uses it (volumeBindingMode of storageclass/{wanted})",

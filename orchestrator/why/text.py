@@ -10,7 +10,7 @@ from orchestrator.client.kinds import EVENTS, Kind
 from orchestrator.why.search import Search, items
 
 LISTED = 3
-"""Names that a sentence lists before it says "and N more"."""
+"""The most names that a sentence lists before it says "and N more"."""
 
 
 def title(kind: Kind, obj: Object) -> str:

@@ -33,7 +33,7 @@ from orchestrator.why.text import (
 )
 
 EXAMINED_PODS = 20
-"""Pods that are examined until one explains the workload."""
+"""The most pods that are examined to explain a workload."""
 
 
 def why_workload(kind: Kind, obj: Object) -> Search[Reason | None]:

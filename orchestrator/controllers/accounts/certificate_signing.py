@@ -72,7 +72,7 @@ def is_undecided(request: View) -> bool:
 
 
 def approval(message: str) -> Object:
-    """The condition of a request that is approved here."""
+    """The ``Approved`` condition of a request that this controller approves automatically."""
     return {"type": "Approved", "status": "True", "reason": "AutoApproved", "message": message}
 
 
@@ -126,7 +126,7 @@ class CertificateSigning(Controller, kind=CERTIFICATESIGNINGREQUESTS):
         return ""
 
     def _signed(self, request: View) -> Object | None:
-        """The status with the certificate, or with the reason why there is none. None: somebody else signs it."""
+        """The request's status with the certificate or a ``Failed`` condition; None if it is not signed here."""
         if self._sign is None:
             return None
         try:

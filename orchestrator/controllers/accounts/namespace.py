@@ -27,7 +27,7 @@ from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, 
 AGAIN_SECONDS = 0.25
 """Delay before the remaining content is deleted and counted again."""
 AGAIN_MAX_SECONDS = 5.0
-"""The maximum of that delay; it grows while finalizers or terminating pods hold the namespace."""
+"""The longest delay between two deletion passes. The delay grows while finalizers or pods hold the namespace."""
 FINALIZER = "kubernetes"
 
 
@@ -135,7 +135,7 @@ class Namespaces(Controller, kind=NAMESPACES):
         return requeue_after(self._delay(key))
 
     def _delay(self, key: str) -> float:
-        """A quarter of the time that the deletion has taken so far, within the bounds."""
+        """The delay before the next deletion pass: a quarter of the deletion's duration so far, within fixed bounds."""
         namespace = self.cache(NAMESPACES).get_key(key)
         since = (
             conditions.find(namespace.status.get("conditions") or [], "NamespaceContentRemaining")

@@ -44,7 +44,7 @@ class ResourceQuotas(Controller, kind=RESOURCEQUOTAS):
     """Keeps the usage in the status of quotas up to date."""
 
     pace_seconds: ClassVar[float] = 0.25
-    """Many deletes in a short time cause one recount."""
+    """The minimum time between recounts of a quota, so that many deletes in a short time cause one recount."""
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)

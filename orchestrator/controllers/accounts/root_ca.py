@@ -20,7 +20,7 @@ ABOUT = "The certificate authority of this cluster's API server as pods reach it
 
 
 def plan(namespace: str, held: View | None, certificate: str) -> Request | None:
-    """Pure: the write that puts the certificate into the ConfigMap ``held``; None when it is there."""
+    """Pure: the write that creates or corrects the CA ConfigMap; None if ``held``, the existing one, is correct."""
     data = {"ca.crt": certificate}
     if held is None:
         metadata: Object = {"name": NAME, "namespace": namespace, "annotations": {DESCRIPTION: ABOUT}}

@@ -28,7 +28,7 @@ POD, CLAIM, TEMPLATE = "pod", "claim", "template"
 NAMED = "resourceClaims"
 """Index of pods: the keys of their claims and templates. It is built when a claim or template is first reconciled."""
 MAX_PREFIX = 57
-"""Leaves room for the random suffix in a name of 63 characters."""
+"""The longest prefix of a generated claim name. It leaves room for the random suffix within 63 characters."""
 
 
 def named(view: View) -> list[str]:

@@ -28,7 +28,7 @@ MESSAGE = "Device Taint manager: deleting due to NoExecute taint"
 IN_PROGRESS = "EvictionInProgress"
 NO_EXECUTE = "NoExecute"
 BY_POOL = "pool"
-"""Index of slices and allocated claims: ``driver/pool``."""
+"""The index of ResourceSlices and allocated claims by ``driver/pool``."""
 AGAIN_SECONDS = 1.0
 """The delay before a pod that is not bound yet is looked at again."""
 
@@ -58,7 +58,7 @@ class DeviceTaintEviction(Controller, kind=RESOURCECLAIMS):
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
         self._evicted: Counter[str] = Counter()
-        """The number of deleted pods, by the name of a rule."""
+        """The number of pods that each DeviceTaintRule has evicted, by the rule's name."""
 
     def watches(self) -> list[Watched]:
         return [

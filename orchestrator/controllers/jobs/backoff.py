@@ -40,7 +40,7 @@ def delay(count: int) -> float:
 
 
 def after(held: Failures, done: Tally, now: float) -> Failures:
-    """The failures after the newly ended pods."""
+    """The Job's consecutive failures, updated with the newly ended pods. A success resets the count."""
     count, last = held.count, held.last
     for view, _ in sorted(done.newly_ended, key=lambda one: (ended_at(one[0], now), one[0].name)):
         if succeeded(view):

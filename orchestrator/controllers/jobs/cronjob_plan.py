@@ -147,7 +147,7 @@ def _since(snapshot: Snapshot) -> float:
 
 
 def _within_deadline(snapshot: Snapshot, schedule: Schedule, since: float, moment: float, made: Plan) -> bool:
-    """Whether the starting deadline allows this time. Adds an Event if it does not, or if many were missed."""
+    """Whether a Job may still start for ``moment``. Adds an Event if it is too late, or if many starts were missed."""
     deadline = snapshot.cron.spec.get("startingDeadlineSeconds")
     if deadline is not None and moment + deadline < snapshot.now:
         text = f"Missed scheduled time to start a job: {format_datetime(datetime.fromtimestamp(moment, UTC))}"

@@ -29,7 +29,7 @@ class End(msgspec.Struct, frozen=True):
 
     @property
     def interim(self) -> str:
-        """The condition that announces the result at once."""
+        """The type of the interim condition, which announces the Job's result before all its pods have ended."""
         return _INTERIM[self.type]
 
 

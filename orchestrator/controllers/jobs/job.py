@@ -29,7 +29,7 @@ from orchestrator.controllers.machinery.pods import ORPHANS, orphans
 
 TRACKED = "job-tracking"
 NAMED_PODS = 25
-"""Pods of one batch that get an Event each. The recorder would drop further Events about one object."""
+"""The most pods of one batch that get an Event each. The recorder would drop further Events about one object."""
 
 
 @index_of_metadata

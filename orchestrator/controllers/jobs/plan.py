@@ -19,7 +19,7 @@ from orchestrator.controllers.machinery.pods import created_at, pod
 from orchestrator.controllers.workloads.victims import victims
 
 BURST_PODS = 500
-"""Pods created in one batch; the next batch waits until the cache contains this one."""
+"""The most pods created in one batch; the next batch waits until the cache contains this one."""
 
 
 class Missing(msgspec.Struct, frozen=True):
@@ -188,7 +188,7 @@ def _uncounted(done: Tally) -> Object:
 
 
 def _conditions(snapshot: Snapshot, made: Plan, status: Object) -> Sequence[Object]:
-    """The new conditions. Sets ``startTime`` and ``completionTime`` in ``status`` where they depend on these."""
+    """The Job's new conditions. Also sets ``startTime`` and ``completionTime`` in ``status`` when they are due."""
     now, held = snapshot.now, list(snapshot.job.status.get("conditions") or ())
     if made.end is None:
         held = _suspension(snapshot, held, status)

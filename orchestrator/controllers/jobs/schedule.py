@@ -26,7 +26,7 @@ DESCRIPTORS = {
 }
 EVERY = "@every "
 MAX_COUNTED = 101
-"""Missed times are counted up to this: more than 100 are worth a warning."""
+"""The most missed start times that are counted: more than 100 cause a warning."""
 GAPS = 4
 """How many intervals between consecutive scheduled times a schedule caches. A reconcile needs the interval after the
 last run and the one before the next run; the rest are spare."""

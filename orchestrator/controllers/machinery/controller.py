@@ -32,7 +32,7 @@ class Controller(Reconciler):
     owns: ClassVar[Sequence[Kind | str]] = ()
     """Kinds whose changes trigger a reconcile of the object that owns them."""
     finalizer: ClassVar[str] = ""
-    """Put on every object, and removed when ``cleanup`` has nothing more to do; "" for none."""
+    """The finalizer that is put on every reconciled object, and removed when ``cleanup`` is done; "" for none."""
     manager: ClassVar[str] = "podium-controller"
     """The field manager of what ``Apply`` writes."""
 

@@ -27,7 +27,7 @@ CLEANUP = "customresourcecleanup.apiextensions.k8s.io"
 FIRST_SECONDS = 0.01
 """Delay before remaining objects (held by finalizers) are deleted again; it doubles each time."""
 AGAIN_SECONDS = 0.25
-"""The maximum of that delay."""
+"""The longest delay before the remaining objects of a deleted CRD are deleted again."""
 CONFORMANT = "KubernetesAPIApprovalPolicyConformant"
 """The condition type that reports the API approval of a CRD in a group that the Kubernetes project reserves."""
 BY_GROUP = "group-of-definition"
@@ -78,7 +78,7 @@ def accept_names(definition: View, others: Iterable[View]) -> AcceptedNames:
 
 
 def status(definition: View, accepted_names: AcceptedNames, now: float) -> Object:
-    """Pure: the status for these names. A definition that is established stays established."""
+    """Pure: the CRD's status, given its accepted names. A CRD that is established stays established."""
     held: list[Object] = list(definition.status.get("conditions") or ())
     if accepted_names.conflict:
         made = conditions.make("NamesAccepted", False, accepted_names.reason, accepted_names.conflict, now)

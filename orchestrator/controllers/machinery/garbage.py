@@ -30,7 +30,7 @@ FOREGROUND = "foregroundDeletion"
 ORPHAN = "orphan"
 BY_OWNER_UID = "owners"
 MAX_ABSENT = 4096
-"""Uids of absent owners that are remembered, so that the dependents of one owner cause a single lookup."""
+"""The most uids of absent owners that are cached, so that the dependents of one owner cause a single lookup."""
 DEFINITIONS = "definitions"
 """A special queue key whose reconcile starts watches for the kinds of new CustomResourceDefinitions."""
 
@@ -128,7 +128,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
 
         def keys(old: View | None, new: View | None) -> Iterable[str]:
             if old is not None and new is not None and old.uid != new.uid:
-                return [*keys(old, None), *keys(None, new)]  # It was recreated while the watch was interrupted.
+                return [*keys(old, None), *keys(None, new)]  # The object was recreated during a watch gap.
             if new is not None:
                 found = [f"{label} {new.key}"] if self._needs_work(old, new) else []
                 if old is not None and old.meta.ownerReferences != new.meta.ownerReferences:

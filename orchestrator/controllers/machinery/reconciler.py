@@ -34,7 +34,7 @@ MAX_PACED = 4096
 SHORT_DELAY_SECONDS = 1.0
 """A requeue with a shorter delay counts as the same work, postponed, so its trace keeps the original causes."""
 MAX_QUIET_FAILURES = 3
-"""More failures of one key in a row are logged."""
+"""A key's failures are logged once it has failed more than this many times in a row."""
 
 
 class ControllerStatistics(msgspec.Struct, frozen=True):
@@ -64,7 +64,7 @@ class Reconciler(Actor):
         self.expect = self._freshness.expect
         """``expect(key, kind, revision)`` must follow each write that is not made with ``write``."""
         self._last_run: dict[str, float] = {}
-        """When each key was last reconciled; filled only when there is a pace."""
+        """When each key was last reconciled; filled only if ``pace_seconds`` is set."""
         self._running = 0
         self._synced = False
         self._catching_up = False

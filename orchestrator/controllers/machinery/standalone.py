@@ -31,7 +31,7 @@ BACKOFF = Backoff(initial=0.05, maximum=10.0)
 MAILBOX = Mailbox(capacity=4096)
 """The mailbox for changed keys. Its capacity is far above the number of messages that a subscription sends."""
 EVENTS_MAILBOX = Mailbox(capacity=1024, overflow=drop_oldest)
-"""The oldest Events are dropped: they may get lost."""
+"""The mailbox of the Event writer. When full it drops the oldest Events, because their loss is acceptable."""
 
 
 def installed() -> Iterator[tuple[str, type[Controller]]]:

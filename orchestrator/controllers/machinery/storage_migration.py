@@ -26,7 +26,7 @@ from orchestrator.controllers.machinery.keys import Watched
 from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, requeue_after, retry
 
 PAGE_OBJECTS = 200
-"""Objects that are read, and written again, at once."""
+"""The page size of a migration: the most objects that are listed and rewritten at once."""
 UNKNOWN_SECONDS = 60.0
 """How long a migration waits for its resource to be served."""
 AGAIN_SECONDS = 1.0
@@ -210,6 +210,6 @@ class StorageMigrations(Controller, kind=STORAGEVERSIONMIGRATIONS):
 
 
 def _same(kind: Kind, metadata: Object) -> Any:
-    """A patch that changes nothing, on the condition of the object's revision."""
+    """A patch that changes nothing, and applies only if the object's uid and revision are unchanged."""
     change = {"metadata": {"uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"]}}
     return patch(kind, metadata["name"], metadata.get("namespace", ""), change, want=Want.REVISION)

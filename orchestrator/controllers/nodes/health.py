@@ -77,7 +77,7 @@ def _taint(key: str, effect: str, now: float) -> Object:
 
 
 def unready(pods: Sequence[View]) -> list[View]:
-    """Those of these pods whose status still says that they are ready."""
+    """The pods that must be marked not ready, because their Ready condition is still true."""
     return [view for view in pods if conditions.is_true(view.status.get("conditions") or [], "Ready")]
 
 

@@ -27,9 +27,9 @@ SKIP_LABEL = "endpointslice.kubernetes.io/skip-mirror"
 LEADER = "control-plane.alpha.kubernetes.io/leader"
 """The annotation of Endpoints that only serve as a lock."""
 NOT_COPIED = ("kubectl.kubernetes.io/last-applied-configuration", "endpoints.kubernetes.io/last-change-trigger-time")
-"""Annotations about the Endpoints object itself."""
+"""Annotations that are not copied to the slices, because they describe the Endpoints object itself."""
 MAX_ENDPOINTS = 1000
-"""Endpoints copied of each subset (kube-controller-manager's default)."""
+"""The most addresses that are copied from each subset (kube-controller-manager's default)."""
 BY_SERVICE = "mirrored-for-service"
 
 
@@ -42,7 +42,7 @@ def of_service(view: View) -> Iterable[str]:
 
 
 def is_mirrored(service: View | None, endpoints: View | None) -> bool:
-    """Whether the Endpoints are a user's own."""
+    """Whether to mirror the Endpoints: their Service has no selector, and they are not deleted, a lock or opted out."""
     return (
         service is not None
         and endpoints is not None

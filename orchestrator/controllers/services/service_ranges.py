@@ -22,7 +22,7 @@ from orchestrator.controllers.services.ip_addresses import LABELS
 READY = "Ready"
 GRACE = timedelta(seconds=10)
 AGAIN = timedelta(minutes=5)
-"""How often a range in use is looked at, besides at each change."""
+"""The interval at which a deleted ServiceCIDR that is still in use is checked again, besides at each change."""
 IN_USE = "There are still IPAddresses referencing the ServiceCIDR, please remove them or create a new ServiceCIDR"
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network

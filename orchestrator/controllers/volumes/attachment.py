@@ -87,7 +87,7 @@ def attachment_for(volume: View, node: str) -> Object:
 
 
 def unique_name(volume: View) -> str:
-    """The name in ``volumesInUse``."""
+    """The name under which a CSI volume appears in a Node's ``status.volumesInUse``."""
     source = volume.spec["csi"]
     return f"kubernetes.io/csi/{source['driver']}^{source['volumeHandle']}"
 

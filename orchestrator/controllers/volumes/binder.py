@@ -226,7 +226,7 @@ def _released(volume: View) -> Step:
 
 
 def _unreserve(volume: View) -> Step:
-    """The claim was bound to another volume: make this one available again."""
+    """Clears the ``claimRef`` of a volume whose claim was bound to another volume, so that it is available again."""
     document = {
         "metadata": {"annotations": {BOUND_BY_CONTROLLER: None}, "resourceVersion": str(volume.revision)},
         "spec": {"claimRef": None},

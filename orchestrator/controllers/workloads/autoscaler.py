@@ -73,7 +73,7 @@ class Recommendation(msgspec.Struct, frozen=True):
 
     replicas: int | None
     why: str
-    """The reason in the Event about a change."""
+    """The explanation for the Event about a rescale, such as "All metrics below target"."""
     metrics: Sequence[Object]
     active: tuple[bool, str, str]
     """Status, reason and message of the ScalingActive condition."""
@@ -84,7 +84,7 @@ class Plan(msgspec.Struct, frozen=True):
 
     replicas: int | None
     recommended: int | None
-    """Added to the history, for later stabilization."""
+    """The recommended replica count, which is added to the history for later stabilization."""
     why: str
     metrics: Sequence[Object]
     conditions: Sequence[tuple[str, bool, str, str]]

@@ -162,7 +162,7 @@ def group(
 
 
 class _Readiness(msgspec.Struct, frozen=True):
-    """``changed`` (the Ready condition) and ``begun`` (the pod) are Unix seconds."""
+    """A pod's readiness, when it last ``changed``, and when the pod started (``begun``), both in Unix seconds."""
 
     ready: bool
     changed: float
@@ -225,7 +225,7 @@ def _nanos(amount: Amount, resource: str) -> int:
 
 
 _Requests = Mapping[str, int]
-"""Nano units by resource."""
+"""The resource requests of a pod or container, in nano units by resource name."""
 
 
 def _requests(view: View) -> tuple[_Requests, Mapping[str, _Requests]]:

@@ -33,7 +33,7 @@ from orchestrator.controllers.workloads.daemonset_pod import daemon_selector, fa
 from orchestrator.controllers.workloads.revision_writer import sync_history, truncate
 
 BURST_PODS = 250
-"""Pods created or deleted in one batch; the next batch waits until the cache contains this one."""
+"""The most creates, and the most deletes, in one batch; the next batch waits until the cache contains this one."""
 BACKOFF_SECONDS = 1.0
 MAX_BACKOFF_SECONDS = 900.0
 MAX_BACKOFFS = 16_384

@@ -21,7 +21,7 @@ class Plan(msgspec.Struct):
     """Names of the nodes that get a pod."""
     delete: list[View] = []
     failed: list[View] = []
-    """The failed ones among ``delete``: replaced with back-off."""
+    """The failed pods among ``delete``. They are replaced with back-off."""
     again_seconds: float | None = None
 
 

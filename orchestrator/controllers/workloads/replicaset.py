@@ -34,11 +34,11 @@ from orchestrator.controllers.workloads.template import replica_bytes
 from orchestrator.controllers.workloads.victims import victims
 
 BURST_REPLICAS = 500
-"""Pods created or deleted in one batch; the next batch waits until the cache contains this one."""
+"""The most pods created or deleted in one batch; the next batch waits until the cache contains this one."""
 PROBE_REPLICAS = 1
-"""Pods created after a refused create, to find out whether creates succeed again."""
+"""The most pods created after a failed reconcile, to find out whether creates succeed again."""
 NAMED_REPLICAS = 25
-"""Pods of one batch that get an Event each. The recorder would drop further Events about one object."""
+"""The most pods of one batch that get an Event each. The recorder would drop further Events about one object."""
 STATUS_SECONDS = 0.05
 """Minimum time between status updates that only change counts; the update that completes them is not delayed."""
 NAMESPACE_TERMINATING = "being terminated"

@@ -18,11 +18,11 @@ from orchestrator.controllers.machinery.pods import ORPHANS
 from orchestrator.controllers.workloads import controller_revisions as histories
 
 COLLISIONS_PER_LOOK = 8
-"""Names tried for a new revision in one reconcile."""
+"""The most names that one reconcile tries for a new ControllerRevision."""
 
 
 class SyncedHistory(msgspec.Struct, frozen=True):
-    """The revisions after the write, and how often the name of a new one was taken."""
+    """The ControllerRevisions after the write, and the number of name collisions."""
 
     history: histories.History
     collisions: int

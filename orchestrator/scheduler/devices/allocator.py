@@ -18,7 +18,7 @@ from orchestrator.scheduler.devices.inventory import Device, Offer, PoolId
 from orchestrator.scheduler.devices.usage import Usage
 
 MAX_POD_DEVICES = 256
-"""Devices for all claims of one pod. The search is recursive, with up to two frames for each."""
+"""The most devices for all claims of one pod. The search is recursive, with up to two stack frames per device."""
 
 
 class AllocationError(Exception):
@@ -30,7 +30,7 @@ class TooLong(Exception):
 
 
 class Pick(NamedTuple):
-    """A device for an option of the claim at index ``claim``."""
+    """A device that the search picked for one alternative of a request. ``claim`` is the index of the claim."""
 
     claim: int
     option: Option

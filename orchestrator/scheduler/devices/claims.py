@@ -25,7 +25,7 @@ class Option:
     admin: bool
 
     def named_in(self, names: Sequence[str] | None) -> bool:
-        """Whether the ``requests`` of a constraint or a configuration include it. An empty list includes all."""
+        """Whether the ``requests`` list of a constraint or configuration covers this option. An empty list does."""
         return not names or self.request in names or self.name in names
 
 
@@ -40,7 +40,7 @@ class Claim:
     requests: tuple[tuple[Option, ...], ...]
     status: Object
     owner: str = ""
-    """The uid of its controller."""
+    """The uid of the claim's controlling owner; "" if it has none."""
     deleting: bool = False
     extended: bool = False
     """True if the scheduler created this claim for the extended resources of the pod that owns it."""

@@ -41,7 +41,7 @@ class DeviceFeed:
         self.changed: dict[str, dict[str, None]] = {kind.label: {} for kind in KINDS}
         """The keys that the engine has not seen yet, by the label of their kind."""
         self.ready = False
-        """The caches are complete. Until then no pod is scheduled."""
+        """True once the caches of claims and devices have synced. Until then no pod is scheduled."""
         self._took_over = False
         """The cache has every allocation of an earlier scheduler. Until then no device is allocated."""
 

@@ -17,7 +17,7 @@ from orchestrator.scheduler.terms import Labels
 IMPLICIT_RESOURCE = "deviceclass.resource.kubernetes.io/"
 """Every DeviceClass provides an extended resource whose name is this prefix plus the name of the class."""
 MAX_ANSWERS = 64
-"""Results of selectors that one device keeps."""
+"""The most results of CEL selectors that are cached for one device."""
 ANY_NODE = ""
 
 PoolId = tuple[str, str]

@@ -38,7 +38,7 @@ that scheduling is reproducible."""
 FEW_STEPS = 1_000
 """The step limit for the remaining nodes after the search on one node has reached ``MAX_STEPS``."""
 MAX_DEMANDS = 32
-"""Distinct sets of claim specs whose verdicts are kept, for every node."""
+"""The most distinct sets of claim specs whose search results are cached, each for every node."""
 
 
 class Verdict(NamedTuple):
@@ -114,7 +114,7 @@ class Devices:
         return before is not None and before != after
 
     def assume(self, plan: ClaimPlan) -> None:
-        """Keeps the devices of the plan from other claims until ``forget``."""
+        """Reserves the devices of the plan, so that no other claim gets them until ``forget`` is called."""
         for use in plan.uses:
             self._writing.setdefault(use.uid, {})[plan] = use
         for allocation in plan.new_allocations():
@@ -239,7 +239,7 @@ class Devices:
         return verdict
 
     def forget_nodes(self) -> None:
-        """Drops what is kept by node, after one was removed."""
+        """Clears the cached search results and device lists of all nodes. Called after a node was removed."""
         self._verdicts.clear()
         self.inventory.forget_offers()
 

@@ -21,7 +21,7 @@ class Usage:
         self.versions: dict[PoolId, int] = {}
         """For each pool with allocations, a number that changes whenever its allocations do."""
         self._shares: dict[DeviceId, dict[str, list[Object]]] = {}
-        """The results that name a shared device, by share ID."""
+        """For each shared device, the allocation results that name it, by share ID."""
         self._in_pool: Counter[PoolId] = Counter()
         self._version = 0
 
@@ -70,5 +70,5 @@ class Usage:
 
 
 def _counted(allocation: Object | None) -> list[Object]:
-    """The results that occupy a device. A result with admin access does not."""
+    """The allocation results that occupy a device, which are all except those with admin access."""
     return [result for result in results(allocation) if not result.get("adminAccess")]

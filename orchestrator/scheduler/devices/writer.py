@@ -25,7 +25,7 @@ from orchestrator.scheduler.outcome import Assignment, ClaimWork, Release
 AGAIN_SECONDS = 0.5
 """The delay before a write without a definite answer is repeated."""
 QUICK_CONFLICTS = 4
-"""Conflicts that are retried without that delay."""
+"""A write that hits a conflict is retried without delay until it has failed more than this many times."""
 QUIET_FAILURES = 10
 NOT_FOUND, CONFLICT = 404, 409
 INDEFINITE = frozenset((408, 429, 500, 502, 503, 504))

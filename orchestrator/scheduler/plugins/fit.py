@@ -41,7 +41,7 @@ class Fit(Filter):
             allocatable = nodes.allocatable(name)
             short = allocatable - nodes.used(name) < amount
             if devices is not None and name in devices.inventory.extended:
-                short &= allocatable > 0  # on the other nodes, DynamicResources looks for devices
+                short &= allocatable > 0  # DynamicResources checks the nodes that lack this resource
             blocks.append(Block(short, f"Insufficient {name}", allocatable >= amount))
         return blocks
 

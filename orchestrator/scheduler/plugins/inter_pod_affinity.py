@@ -64,7 +64,7 @@ class InterPodAffinityScore(Score):
 
 
 class _Domains:
-    """Sums for each domain of one topology key."""
+    """Adds up per-node values for each domain of one topology key."""
 
     def __init__(self, snapshot: Snapshot, topology: str) -> None:
         self.ids = snapshot.domains(topology)

@@ -16,7 +16,7 @@ from orchestrator.scheduler.plugins.spread_constraints import SoftConstraint
 from orchestrator.scheduler.snapshot import Ints, Mask
 
 MAX_GROUPS = 48
-"""With more groups, scoring all nodes with numpy is faster."""
+"""The most groups of nodes that a run uses. With more, scoring all nodes with numpy is faster."""
 MAX_CODE = 2**40
 
 Key = tuple[int, ...]
