@@ -49,5 +49,5 @@ class Actor:
         return False
 
     def _overrides(self, hook: str) -> bool:
-        """Whether the subclass overrides ``hook``; if not, the call is skipped."""
+        """Whether the subclass overrides the method named ``hook``; if not, the library does not call it."""
         return getattr(type(self), hook) is not getattr(Actor, hook)

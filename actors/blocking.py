@@ -45,7 +45,7 @@ def run(function: Callable[..., Any], *args: Any) -> Run:
 
 
 def find(name: str) -> Callable[..., Any] | None:
-    """The function of that name, or None."""
+    """Import the function named ``module:qualified.name``; None if there is none."""
     module, _, path = name.partition(":")
     try:
         found: Any = importlib.import_module(module)

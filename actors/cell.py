@@ -185,7 +185,7 @@ class Cell:
     # Life cycle
 
     def become_starting(self) -> None:
-        """The calling task creates and starts an instance."""
+        """Enter the state ``STARTING``, in which the calling task creates and starts an instance."""
         if self.state is not ENDED:
             raise self._illegal(STARTING)
         self.state = STARTING
@@ -216,7 +216,7 @@ class Cell:
         self.interrupted = self.scheduled = True
 
     def become_stopping(self) -> None:
-        """The actor is being stopped for good."""
+        """Enter the state ``STOPPING``: the actor is being stopped for good."""
         if self.state is STOPPING or self.state is DEAD:
             raise self._illegal(STOPPING)
         self.state = STOPPING
@@ -224,7 +224,7 @@ class Cell:
         self.box.close()
 
     def become_dead(self, exit_: Exit) -> None:
-        """The actor has ended for good."""
+        """Enter the state ``DEAD``: the actor has ended for good."""
         if self.state is RUNNING or self.state is DEAD:
             raise self._illegal(DEAD)
         self.state = DEAD
@@ -329,7 +329,7 @@ class Cell:
         return False
 
     def release_worker(self) -> None:
-        """No task runs a handler, or ``start``, any more."""
+        """Record that no task runs the actor's handler or ``start`` any more."""
         self.worker = self.asking = self.trace = self.frame = None
         if self.handler_ended is not None:
             self.handler_ended.set_result(None)
@@ -354,7 +354,7 @@ class Cell:
             self.interrupted = True
 
     def end_reply(self) -> None:
-        """A ``later`` reply was sent or given up."""
+        """Record that a pending ``context.later`` reply was sent or given up."""
         if self.silence is not None:
             self.silence.touch()
         self._continue(1)

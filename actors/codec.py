@@ -60,7 +60,7 @@ class Route:
 
 
 Routes = dict[bytes, Route]
-"""The route of each message, by its envelope."""
+"""Maps an encoded envelope to the ``Route`` that decodes its message type."""
 
 
 class Header(msgspec.Struct, frozen=True):
@@ -174,7 +174,7 @@ class Codec:
         if route is None:
             try:
                 decode = self.decoder(cls)
-            except Exception as error:  # Other processes may define the type in another way.
+            except Exception as error:  # The type cannot be decoded here; the sender may define it differently.
                 decode = _failing(error)
             route = self._types[cls] = Route(name, decode, issubclass(cls, Ask))
         if len(self.routes) >= MAX_ENVELOPES:
@@ -302,7 +302,10 @@ def body_of(frame: Frame) -> bytes:
 def _joining(
     cls: type[Shared], compile: Callable[[Any], Callable[[bytes], Any]], decode: Callable[[bytes], Any]
 ) -> Callable[[bytes], Any]:
-    """Extend ``decode`` to ``Parted`` bodies. Raises ``TypeError`` if the last field is not a ``memoryview``."""
+    """Wrap the decoder of a ``Shared`` message type so that it also accepts a body whose last field is kept apart.
+
+    Such a body is a ``Parted``. Raises ``TypeError`` if the type's last field is not a ``memoryview``.
+    """
     fields = msgspec.structs.fields(cls)
     last = fields[-1] if fields else None
     if last is None or last.type is not memoryview:

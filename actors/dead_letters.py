@@ -14,7 +14,7 @@ from actors.exit import MISSING, SYSTEM_STOPS
 from actors.log import log
 
 LOG_BURST = 10
-"""Dead letters logged per window. Further ones are counted, and the next window logs how many there were."""
+"""The most dead letters logged per time window. Further ones are counted, and the next window logs their number."""
 LOG_WINDOW_SECONDS = 10.0
 
 

@@ -12,7 +12,7 @@ class ActorError(Exception):
     """Base class of all errors of this library."""
 
     explained = False
-    """Whether the message says everything: logs leave the traceback out."""
+    """Whether the error's text explains it fully, so that logs omit the traceback."""
 
 
 class Refused(ActorError):

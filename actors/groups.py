@@ -132,7 +132,7 @@ class _Monitor:
 
     def left(self, ref: Ref[Any]) -> None:
         if ref in self._joined:
-            del self._joined[ref]  # It joined and left since the last signal.
+            del self._joined[ref]  # The member joined and left since the monitor's last signal.
         else:
             self._left[ref] = None
             self._signal()

@@ -52,7 +52,7 @@ class JobState(Enum):
 
     @property
     def ended(self) -> bool:
-        """Whether the job is not worked on any more."""
+        """Whether the state is final: done, failed or cancelled."""
         return self in (JobState.DONE, JobState.FAILED, JobState.CANCELLED)
 
 
@@ -88,7 +88,7 @@ class Record(msgspec.Struct):
     """Code, message and detail of the error of the last attempt."""
 
     def status(self, progress: Any) -> JobStatus:
-        """The status for users."""
+        """The ``JobStatus`` that users see for this record."""
         error = "" if self.refusal is None else str(Refused(*self.refusal))
         return JobStatus(self.state, self.attempts, progress, error)
 

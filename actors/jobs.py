@@ -50,7 +50,7 @@ class Forget(Tell):
 
 
 class Work:
-    """A job in memory."""
+    """The in-memory state of one job: its record, its worker and the asks that wait for its result."""
 
     __slots__ = ("answers", "message", "progress", "record", "trace", "waiting", "worker")
 
@@ -180,7 +180,7 @@ class Jobs(Pool):
         return job
 
     def _resume(self, record: Record) -> None:
-        """Continue with a stored job."""
+        """Restore a job from its stored record, and queue it again if it is unfinished and has attempts left."""
         job = self._jobs[record.id] = Work(record)
         self._last = record.number
         if record.state.ended:
@@ -301,7 +301,7 @@ class Jobs(Pool):
             self._make_ready(job.record)
 
     def _failed(self, job: Work, error: str) -> None:
-        """Repeat the job later, or give it up."""
+        """Handle a failed attempt: retry the job later, or fail it if no attempts are left."""
         record = job.record
         if record.state is not JobState.RUNNING:
             return

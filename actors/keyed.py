@@ -30,7 +30,7 @@ class Keyring(Keeper):
         self._idle_seconds = keyed.idle_seconds
         actor: Any = keyed.actor
         self._template = actor if isinstance(actor, ChildSpec) else child(actor)
-        self._template.check_arguments("key")  # Wrong arguments raise now, not at the first message.
+        self._template.check_arguments("key")  # Report wrong factory arguments now, not at the first message.
         claims = cell.system.claims
         self._claims = None if claims is None or claims.holds(cell) else claims  # set if other systems share the keys
         self._next: dict[str, Cell] = {}  # by name: actors that start once the previous actor of their key has stopped

@@ -30,7 +30,7 @@ class Log:
         self._structured: Any = None  # structlog's logger with the same fields
 
     def bind(self, **fields: Any) -> Self:
-        """A logger with further fields."""
+        """A copy of this logger that also adds ``fields`` to each entry."""
         return type(self)({**self._fields, **fields}, name=self._name)
 
     def unbind(self, *names: str) -> Self:

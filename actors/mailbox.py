@@ -73,7 +73,8 @@ class Box:
         keyed = overflow.key is not None
         self.normal: deque[Frame] = KeyedQueue() if keyed else NO_MAIL
         self.open_limit = 0 if keyed or observed else spec.capacity
-        self.limit = 0  # senders append normal messages directly below this queue length; at 0 all go through ``offer``
+        # While the normal queue is shorter than this, senders append to it directly; 0 makes all use ``offer``.
+        self.limit = 0
         self.urgent: deque[Frame] | None = None
         # the senders that wait for room: (normal, urgent)
         self.waiting: tuple[deque[Waiting], deque[Waiting]] | None = None

@@ -22,7 +22,7 @@ class Parked:
         self._asyncio_future_blocking = False
         self._cancelled = False
         self.done = True
-        """Whether the task runs, or will do so soon."""
+        """Whether the worker task is running or has been woken, and so is not waiting here."""
 
     def wake(self) -> None:
         """Let the task continue in the next turn of the event loop."""
@@ -39,7 +39,7 @@ class Parked:
         _leave_task(loop, current)
         try:
             self._context.run(self._wake_up, self)
-        except (KeyboardInterrupt, SystemExit) as error:  # Raise these in the event loop, not in the caller.
+        except (KeyboardInterrupt, SystemExit) as error:  # Raise the error in the event loop, not in the caller.
             loop.call_soon(_raise, error)
         finally:
             _enter_task(loop, current)

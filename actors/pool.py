@@ -22,7 +22,7 @@ from actors.ref import Ref
 from actors.supervision import ChildSpec, Intensity, child, temporary
 
 MIN_SECONDS = 0.001
-"""Shortest timer. A delay lost to rounding would fire the timer again and again without any time passing."""
+"""The minimum delay of the timer that stops idle workers. A delay that rounds to zero would make it fire endlessly."""
 
 
 class PoolSize(msgspec.Struct, frozen=True):
@@ -71,7 +71,7 @@ class Pool(Actor):
 
     def __init__(self, worker: Callable[..., Any] | ChildSpec, size: PoolSize | None = None) -> None:
         spec = worker if isinstance(worker, ChildSpec) else child(worker)
-        spec.check_arguments()  # Wrong arguments raise now, not when the first worker starts.
+        spec.check_arguments()  # Report wrong factory arguments now, not when the first worker starts.
         self._spec = msgspec.structs.replace(spec, restart=temporary, name=None)
         self._size = size or PoolSize()
         self._idle: list[tuple[Ref[Any], float]] = []  # (worker, idle since); the last entry is used first

@@ -258,7 +258,7 @@ class Ref(Address, Generic[P]):
         return not full
 
     def deliver(self, frame: Frame, urgent: bool = False) -> asyncio.Future[bool] | bool:
-        """Send an encoded frame on.
+        """Deliver an already encoded frame to this actor.
 
         Returns True, False if it became a dead letter, or a future that is done when there is room for it.
         """
@@ -270,7 +270,7 @@ class Ref(Address, Generic[P]):
             return cell.put(frame, None, urgent, True, None)
         except MailboxFull:
             self._system.dead_letters.publish(self.path, frame, "full")
-        except FrameTooLarge as error:  # The actor runs on another node, and the connection limits frames.
+        except FrameTooLarge as error:  # The actor runs on another node, and the frame exceeds the connection's limit.
             self._system.too_large(self.path, frame, error.size, error.limit)
         return False
 

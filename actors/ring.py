@@ -13,7 +13,7 @@ from hashlib import blake2b
 POINTS = 64
 """Points per name on the ring: with ten names the busiest gets about a quarter more keys than its share."""
 REMEMBERED_NAMES = 4096
-"""Names whose points are cached."""
+"""The maximum number of names whose points on the hash ring are cached."""
 
 Key = str | bytes | int
 

@@ -91,7 +91,7 @@ class Runtime(ABC):
         self._sources: dict[str, int] = {}  # random sources created per path, in seeded systems only
         self.random = self.random_for("")
         self.codec = Codec(self.ref)
-        self.encode = self.codec.encode_raw  # a shortcut for ``Ref.tell``
+        self.encode = self.codec.encode_raw  # saves an attribute lookup each time a ``Ref`` sends a message
         self.asks = Asks(self.clock, self.loop)
         self.dead_letters = DeadLetters(self.codec, self.asks, self.clock, self._capacity_of)
 
@@ -178,7 +178,7 @@ class Runtime(ABC):
             log.critical("a task of the actor library crashed", task=task.get_name(), exc_info=task.exception())
 
     def observe(self, path: str, frame: Frame) -> None:
-        """Pass a frame that is put into the mailbox at ``path`` to the tap."""
+        """Call the ``System(tap=...)`` observer with a frame that is put into the mailbox at ``path``."""
         assert self.tap is not None, "only called with a tap"
         self.tap(self.codec.header(path, frame), frame)
 

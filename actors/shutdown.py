@@ -33,7 +33,7 @@ class Shutdown:
         self._signals: Signals | None = None
 
     async def until_signal(self) -> signal.Signals | None:
-        """Wait for the first signal, or for the end of the stop."""
+        """Wait for the first SIGTERM or SIGINT, or until the system has stopped."""
         from actors.signals import Signals  # needed only here
 
         if self._signals is None:
@@ -48,7 +48,7 @@ class Shutdown:
             await asyncio.shield(self._done)
 
     async def run(self, drain_seconds: float) -> None:
-        """Drain and stop the system, unless that has begun.
+        """Drain and stop the system, unless a stop has already begun.
 
         If the caller is cancelled during the drain, the system is still stopped.
         """

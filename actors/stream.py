@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 CREDIT = 16
 """Default credit: enough to keep a consumer busy, but small, so that its crash loses few messages."""
 CAPACITY = 256
-"""Default number of messages that wait for credit."""
+"""Default capacity of a stream's queue, in which messages wait until the consumer has handled earlier ones."""
 HANDLING_SECONDS = 60.0
 """After this time an unhandled burst returns its credit, so that a hanging consumer cannot block the stream."""
 

@@ -13,7 +13,7 @@ import msgspec
 from actors.exit import Exit
 from actors.mailbox import Mailbox
 
-if TYPE_CHECKING:  # The default lets annotations use ``ChildSpec`` and ``Keyed`` without a type argument.
+if TYPE_CHECKING:  # The default of ``M`` lets annotations use ``ChildSpec`` and ``Keyed`` without a type argument.
     import typing_extensions
 
     M = typing_extensions.TypeVar("M", contravariant=True, default=Any)
@@ -140,7 +140,7 @@ class Supervisor(msgspec.Struct, frozen=True):
     strategy: Strategy = one_for_one
     intensity: Intensity = Intensity()
     children: Sequence[ChildSpec] = ()
-    """Read at each start, so that children appended to a list are included in the next start."""
+    """The child specs. The supervisor reads them each time it starts, so its next start includes appended ones."""
 
 
 class DynamicSupervisor(msgspec.Struct, frozen=True):
@@ -172,7 +172,7 @@ if TYPE_CHECKING:
 def child(factory: Callable[[*Args], Takes[M]], *args: *Args, **options: Unpack[ChildOptions]) -> ChildSpec[M]: ...
 @overload
 def child(factory: Keyed[M] | Tree, **options: Unpack[ChildOptions]) -> ChildSpec[M]: ...
-@overload  # This form is for ``Keyed``, which passes the key as the first argument.
+@overload  # This overload is for the actors of a ``Keyed``, which passes the key as the first argument.
 def child(factory: Callable[[str, *Args], Takes[M]], *args: *Args, **options: Unpack[ChildOptions]) -> ChildSpec[M]: ...
 def child(  # type: ignore[misc]
     factory: Callable[..., Any] | Supervisor | DynamicSupervisor | Keyed,

@@ -60,7 +60,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 MAX_THREADS = 16
-"""Threads for ``context.blocking``; further calls wait."""
+"""The maximum number of threads for ``context.blocking``; further calls wait."""
 
 MAY_SPAWN = (State.RUNNING, State.STARTING)
 
@@ -88,7 +88,7 @@ class System(Runtime):
     """
 
     workers: Workers
-    # Inherited public names, for the API reference
+    # These inherited methods are repeated here so that the API reference lists them.
     running = Runtime.running
     random_for = Runtime.random_for
     create_task = Runtime.create_task
@@ -156,7 +156,8 @@ class System(Runtime):
             return
         if not isinstance(error, asyncio.CancelledError):
             with contextlib.suppress(asyncio.CancelledError):
-                await asyncio.sleep(0.0)  # The block ended before its cancellation arrived; absorb that here.
+                # The ``async with`` block ended before its cancellation arrived, so absorb the cancellation here.
+                await asyncio.sleep(0.0)
         others = block is not None and block is asyncio.current_task() and block.uncancel()
         await self._leave()
         if error is None or (isinstance(error, asyncio.CancelledError) and not others):

@@ -34,11 +34,11 @@ A heartbeat counts as late after the watchdog's limit minus this interval, so th
 detected.
 """
 REPORT_WINDOW_SECONDS = 10.0
-"""Each place in the code is reported once per window; further holds there are only counted."""
+"""The minimum time between two reports of one code location that blocks the loop; repeats are only counted."""
 MAX_PLACES = 256
 """How many recently reported code locations are remembered."""
 STACK_LINES = 30
-"""Innermost stack frames in a report."""
+"""The number of innermost stack frames that a report includes."""
 
 
 class Hold(Tell):

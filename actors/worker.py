@@ -30,15 +30,15 @@ if TYPE_CHECKING:
 
 _actor = current.actor.get
 BATCH = 64
-"""Messages that an actor handles before the next ready actor gets its turn."""
+"""The most messages that an actor handles before the next ready actor gets its turn."""
 BUDGET = 1024
-"""Messages handled before the event loop runs other callbacks."""
+"""The number of messages after which a worker task lets the event loop run other callbacks."""
 TURN_SECONDS = 0.01
-"""Time spent on messages before the event loop runs other callbacks. An external request may wait a few such turns."""
+"""The time after which a worker task yields to the event loop. An external request may wait a few such turns."""
 SELDOM_SECONDS = 1.0
 """An actor frees its empty queue after a batch if it had been idle for longer than this before the batch."""
 MAX_IDLE_WORKERS = 32
-"""Idle worker tasks kept for the next burst."""
+"""The maximum number of idle worker tasks that are kept for the next burst of messages."""
 DIRECT_ASKS = 64
 """How many asks per turn of the event loop may run their receiver immediately. Further asks suspend the asker."""
 MAX_DEPTH = 8
@@ -60,9 +60,9 @@ class Workers:
         self._stopped = False
         self._repairs = 0
         self._count = 0
-        self._choose: Callable[[int], int] = getattr(system.loop, "choose", int)  # lets the test loop vary the order
-        self._direct = 0  # asks that may still run their receivers in this turn of the event loop
-        self._depth = 0  # nested asks whose receivers are running now
+        self._choose: Callable[[int], int] = getattr(system.loop, "choose", int)  # lets a test loop vary ``_direct``
+        self._direct = 0  # how many more asks may run their receiver immediately in this turn of the event loop
+        self._depth = 0  # the number of nested asks whose receivers are running now
         self._turn_ends = 0.0
         self._refilling = False  # ``_refill`` is scheduled
         self._asker: asyncio.Task[Any] | None = None  # the first task that asked in this turn

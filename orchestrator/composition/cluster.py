@@ -69,7 +69,7 @@ if TYPE_CHECKING:
 SERVER_MAILBOX = Mailbox(capacity=16_384)
 """The mailbox of the API server, the store and similar actors, large enough for the traffic of all components."""
 SERVER_LATER = 4096
-"""Requests that one server handles at the same time."""
+"""The maximum number of requests that one server actor handles at the same time."""
 EVENTS_MAILBOX = Mailbox(capacity=8192, overflow=drop_oldest)
 """The mailbox of an event writer. When it is full, the oldest Events are dropped."""
 EVENT_SOURCES = {
@@ -78,7 +78,7 @@ EVENT_SOURCES = {
     "kubelets": "kubelet",
     "proxy": "kube-proxy",
 }
-"""The event writers, and the component that each names as the source."""
+"""Maps each actor that writes Events to the component name that it puts into their ``source``."""
 
 
 class Cluster:
@@ -117,7 +117,7 @@ class Cluster:
         self._names = dict.fromkeys(membership.node_names(self.config), "")
         """The nodes of this process by name, each with the uid of its Node object if ``Fleet`` started it, else ""."""
         self._joined: set[str] = set()
-        """The nodes of other machines."""
+        """The names of the nodes that have joined from other machines."""
         self._ports: KubeletPorts | None = None
         """The nodes' kubelet ports. If None, kubelets can be reached only through ``nodes/proxy``."""
         self._kubelet_specs: list[ChildSpec] = []
@@ -172,7 +172,7 @@ class Cluster:
         interned.forget()
 
     async def stop_pods(self) -> None:
-        """Let the pods of this process's nodes end, as ``node_factory.stopping`` says."""
+        """Stop the pods of this process's nodes, within the time limit in ``node_factory.stopping``."""
         await self.node_factory.stop_pods([self._node(name) for name in self._node_names()])
 
     async def _start(self) -> None:
@@ -221,7 +221,7 @@ class Cluster:
             try:
                 await self.client.create(STORAGECLASSES, default_class())
             except StatusError as refused:
-                if refused.code != 409:  # another member created it first
+                if refused.code != 409:  # 409: another member created the StorageClass first
                     raise
 
     # The supervision tree
@@ -264,7 +264,7 @@ class Cluster:
 
     def _make_store(self) -> Actor:
         if self.config.etcd_endpoints:
-            from orchestrator.store.etcd.store import EtcdStore  # it imports an HTTP client, which few clusters need
+            from orchestrator.store.etcd.store import EtcdStore  # imported late: it loads an HTTP client
 
             return EtcdStore(self.config.etcd_endpoints)
         name, several = membership.store_name(self.config), membership.group(self.system, self.config, self._peering)

@@ -82,7 +82,7 @@ class Components:
         if self.network.contained is not None:
             self.nodes.use_docker(self.network.contained.engine, self.network.contained.network)
         self.kubelet_ports: dict[str, int] = {}
-        """The ports of nodes that have one. Set before their kubelets are made."""
+        """The kubelet's HTTPS port for each node that has one. Set before the kubelets are created."""
         self._spawn_informer = spawn_informer
         self.client_for = client_for
         self.server_config = ServerConfig(
@@ -203,8 +203,8 @@ class Components:
         return lambda: entry.controller(client, self.informers, recorder, **options)
 
     async def _read_aggregated(self, who: Identity, target: Target, query: Mapping[str, str]) -> Object:
-        """A document of an aggregated API. Raises ``StatusError``."""
-        from orchestrator.apiserver.aggregation.reading import read  # few clusters have such an API
+        """Read ``target`` from an aggregated API server as the user ``who``. Raises ``StatusError``."""
+        from orchestrator.apiserver.aggregation.reading import read  # imported late: few clusters need it
 
         api, proxy = self._ref("server/apiserver"), self.server_config.front_proxy
         return await read(api, who, proxy, self._system.clock, target, query)

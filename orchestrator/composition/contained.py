@@ -62,7 +62,7 @@ class ContainedAddresses:
 
     @cached_property
     def gateway(self) -> str:
-        """The address of this machine in the network; "" if it has none, as with rootless engines. Known after
+        """This machine's address in the Docker network; "" if it has none, as with rootless engines. Known after
         ``prepare``."""
         address = str(self.network.gateway)
         return address if is_local_address(address) else ""

@@ -1,4 +1,4 @@
-"""The users as which components call the API server. RBAC authorizes them like any other user."""
+"""The user identities with which components call the API server. RBAC authorizes them like any other user."""
 
 from __future__ import annotations
 

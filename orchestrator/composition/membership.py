@@ -119,7 +119,7 @@ class PeerMonitor(Actor):
 
 
 class Links:
-    """Sends Raft messages to the other members. Some may be lost: the Raft core sends again what is missing."""
+    """Sends Raft messages to the other members. Messages may be lost: Raft resends what is missing."""
 
     def __init__(self, system: System) -> None:
         self._system = system

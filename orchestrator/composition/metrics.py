@@ -16,7 +16,7 @@ from orchestrator.api.usage import Amount, Measured, Usage
 from orchestrator.client.node_usage import ContainerUsage, NodeStats, NodeUsage
 
 FRESH_SECONDS = 10.0
-"""An answer is reused for this long."""
+"""How long the computed resource usage is cached."""
 OLDEST_SECONDS = 120.0
 """The maximum age of a sample that is used to compute a current rate."""
 SHORT_SECONDS = 1.0
@@ -24,9 +24,9 @@ SHORT_SECONDS = 1.0
 NODE_SECONDS = 5.0
 """A node that does not answer within this time is left out."""
 MAX_ASKED = 64
-"""Nodes asked at the same time."""
+"""The maximum number of kubelets that are asked for their usage at the same time."""
 NODES_PER_TURN = 8
-"""Nodes whose figures are read, or compared, in one turn of the event loop.
+"""The number of nodes whose usage samples are read, or compared, in one turn of the event loop.
 
 An API request needs many turns, so long turns would stall the API of a large cluster.
 """
@@ -103,7 +103,7 @@ async def _in_turns(names: list[str]) -> AsyncIterator[list[str]]:
 
 
 def usage_between(before: Mapping[str, NodeUsage], after: Mapping[str, NodeUsage]) -> Usage:
-    """Rates of everything that is in both samples, and of containers started between them. Pure."""
+    """The usage of nodes and pods between two samples, including containers that started between them. Pure."""
     pods: dict[str, Measured] = {}
     nodes: dict[str, Measured] = {}
     for name, now in after.items():

@@ -152,7 +152,7 @@ class Network:
         return str(self.node_network[node_names(self._config).index(name) + 1])
 
     def node_ipv6(self, name: str) -> str:
-        """The second address of a node of this machine; "" in a cluster with one IP family."""
+        """The IPv6 address of a node of this machine; "" in a cluster with one IP family."""
         if self._config.service_ipv6 is None:
             return ""
         if self._config.node_address and self._config.pod_ipv6 is not None:
@@ -262,7 +262,7 @@ class Network:
     def ingress(
         self, client: Client, informers: Informers, recorder: Recorder, default_pair: Callable[[], tuple[bytes, bytes]]
     ) -> Callable[[], Router] | None:
-        """The factory of the Ingress router, which listens where NodePorts do."""
+        """The factory of the Ingress router, which listens at the same addresses as NodePorts."""
         if not self._real:
             return None
         addresses = self.outside_addresses() + self.outside_ipv6()
@@ -289,7 +289,7 @@ class Network:
         found = needed(kinds)
         if found is None:
             return None
-        # If nodes have their own addresses, this picks a node's address, which pods can reach.
+        # If nodes have their own addresses, the last outside address is a node's, which pods can reach.
         address, ipv6 = self.outside_addresses()[-1], next(reversed(self.outside_ipv6()), "")
         return lambda: GatewayRouter(client, informers, found, address, default_pair, ipv6)
 

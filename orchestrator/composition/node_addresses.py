@@ -19,7 +19,7 @@ from orchestrator.kubelet.runtime.process.bridge import AT_ONCE, free_network
 from orchestrator.proxy.addresses import own_routes, replace_routes
 
 POOL = ipaddress.IPv4Network("10.112.0.0/12")
-"""Each data directory takes one network from this range."""
+"""The range from which each cluster takes one subnet for the addresses of its nodes."""
 PREFIX = 20
 PROTOCOL = 192
 """A routing protocol number that no routing daemon uses. It marks the routes of nodes."""
@@ -40,7 +40,7 @@ class NodeAddresses:
         return await asyncio.to_thread(_with_netlink, self._prepare)
 
     async def prepare_ipv6(self, addresses: Collection[str]) -> None:
-        """Give the machine these addresses of the cluster's subnet, and no others. Raises ``OSError``."""
+        """Make ``addresses`` the only ones of the cluster's IPv6 subnet on ``lo``. Raises ``OSError``."""
         await asyncio.to_thread(_with_netlink, lambda netlink: self._put_ipv6(netlink, addresses))
 
     async def release(self) -> None:
@@ -64,7 +64,7 @@ class NodeAddresses:
         for address in held.difference(wanted):
             netlink.addr("del", index=index, address=address, prefixlen=128)
         for address in set(wanted) - held:
-            # A preferred lifetime of 0 keeps outgoing connections from using this as their source address.
+            # A preferred lifetime of 0 keeps outgoing connections from using the address as their source.
             netlink.addr("add", index=index, address=address, prefixlen=128, flags=AT_ONCE, preferred=0)
 
 

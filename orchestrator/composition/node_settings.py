@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def node_settings(config: ClusterConfig, name: str = "") -> NodeSettings:
-    """The settings of one node; without a name, those for all. Raises ``ConfigError``."""
+    """The kubelet settings of one node, or without a name the settings common to all nodes. Raises ``ConfigError``."""
     if not config.kubelet:
         return USUAL
     from orchestrator.daemon.kubelet_settings import settings_of

@@ -262,7 +262,7 @@ class NodeFactory:
         port: int = KUBELET_PORT,
         ipv6: str = "",
     ) -> Make:
-        """The factory of the kubelet of ``name``. ``port`` is the one that the Node object names."""
+        """The factory of the kubelet of ``name``. ``port`` is the kubelet port that its Node object reports."""
         config = msgspec.structs.replace(
             self._node, name=intern(name), address=address, ipv6=ipv6, first=name == self._first, kubelet_port=port
         )

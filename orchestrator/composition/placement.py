@@ -13,7 +13,7 @@ from orchestrator.daemon.errors import ConfigError
 
 KUBELET_PREFIX = "kubelet/"
 MAX_WORKERS = 32
-"""Worker processes of one cluster. Each needs memory for an interpreter and for informer caches of its own."""
+"""The maximum number of worker processes of a cluster. Each needs memory for its interpreter and informer caches."""
 
 
 def controller_part(name: str) -> str:

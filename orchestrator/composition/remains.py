@@ -55,7 +55,7 @@ async def _end_processes(directory: Path) -> None:
 
 
 async def release_network(directory: Path) -> None:
-    """Remove the bridge, the routes to pods and nodes, and the rules. Raises ``OSError``."""
+    """Remove a cluster's bridge, its routes to pods and nodes, and its firewall rules. Raises ``OSError``."""
     from orchestrator.composition.node_addresses import NodeAddresses
     from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
     from orchestrator.kubelet.runtime.process.firewall import disallow_services

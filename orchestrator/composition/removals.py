@@ -28,7 +28,7 @@ async def record(client: Client, nodes: Collection[str], now: float) -> None:
 
 
 def noted(held: dict[str, str], nodes: Collection[str], now: float) -> dict[str, str]:
-    """The entries ``held``, updated so that ``nodes`` are joined and all other joined nodes are removed at ``now``."""
+    """Update the per-node records ``held``: mark ``nodes`` as joined, and other joined nodes as removed at ``now``."""
     found = {}
     for name in {**held, **dict.fromkeys(nodes, "")}:
         before = held.get(name, "")

@@ -1,4 +1,4 @@
-"""Removes the rules that a cluster has in the kernel."""
+"""Creates a cluster's nftables writers on demand, and removes its nftables rules."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from typing import Any
 from actors.log import Log
 
 RULES = "nftables"
-"""The directory, in the data directory, that names the cluster's tables in the kernel."""
+"""A subdirectory of the data directory. If it exists, the cluster may have nftables tables in the kernel."""
 
 POLICY_RULES = "podium-policies-"
 SERVICE_RULES = "podium-services-"
-"""The tables' names begin with this and end with the cluster's identity."""
+"""The name prefixes of the cluster's nftables tables. The cluster's identity follows the prefix."""
 
 log = Log(name="orchestrator.network")
 

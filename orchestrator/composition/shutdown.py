@@ -40,7 +40,7 @@ async def is_shutdown(config: ClusterConfig) -> bool:
 
 
 def system_state() -> str:
-    """What systemd says of the machine; "" if it does not answer."""
+    """The output of ``systemctl is-system-running``; "" if the command cannot be run or times out."""
     command = ["systemctl", "is-system-running"]
     try:
         return subprocess.run(command, capture_output=True, text=True, timeout=ANSWER_SECONDS).stdout.strip()
@@ -49,7 +49,7 @@ def system_state() -> str:
 
 
 async def shut_down(kubelets: Sequence[Ref[Any]], stopping: Stopping, clock: Clock) -> None:
-    """Wait until all nodes have gone through the stages of their shutdown, or the time of ``stopping`` is over."""
+    """Run the graceful node shutdown on all kubelets, and wait until it ends or ``stopping.seconds`` have passed."""
     began = clock.monotonic()
     total = silences = 0
     while True:

@@ -8,7 +8,7 @@ from typing import Any
 from actors import Backoff, ChildSpec, Intensity, Mailbox, Supervisor, child
 
 RESTARTS = Intensity(restarts=100, within=10.0)
-"""A failed component restarts alone, with back-off. With more restarts than this its supervisor gives up."""
+"""The restart limit of a component, above which its supervisor gives up. A component restarts alone, with back-off."""
 WATCHER_MAILBOX = Mailbox(capacity=4096)
 """The mailbox of a component. Flow control keeps its watch frames far below the capacity."""
 RESTART_BACKOFF = Backoff(initial=0.05, maximum=10.0)

@@ -1,4 +1,4 @@
-"""The controllers of KWOK's Stages, for simulated clusters that have their definition."""
+"""The controllers of KWOK's Stages, for simulated clusters in which the Stage CRD is installed."""
 
 from __future__ import annotations
 

@@ -19,7 +19,7 @@ POLL_SECONDS = 0.1
 ANSWER_SECONDS = 5.0
 """How long a kubelet may take to say which pods still run."""
 KILL_SECONDS = 3.0
-"""After their deadline, kubelets get this time to kill what still runs."""
+"""The extra time that kubelets get, after the deadline for stopping pods, to kill the remaining containers."""
 SIGNAL_SECONDS = 3.0
 """Time between the stop signal and the kill for containers that no kubelet has stopped."""
 MAX_REMOVALS = 8

@@ -32,7 +32,7 @@ class ClusterConfig:
     images: dict[str, list[str]] = field(default_factory=dict)
     """For the process runtime: the program and arguments that each image name stands for."""
     registry_mirrors: dict[str, list[str]] = field(default_factory=dict)
-    """For the docker and cri runtimes: where to look for images before their own registry, by its host."""
+    """For the docker and cri runtimes: for each registry host, the mirrors that are tried before it."""
     container_runtime_endpoint: str = ""
     """For the cri runtime: its socket. Empty: that of containerd or CRI-O."""
     behaviours: list[dict[str, Any]] = field(default_factory=list)
@@ -51,7 +51,7 @@ class ClusterConfig:
     scheduler: SchedulerConfiguration | None = None
     """The scheduler's configuration. None selects the default profile with all installed plugins."""
     member: int = 0
-    """The number of this store member, from 1; 0: the only one."""
+    """The number of this store member, counted from 1; 0 if the store has only one member."""
     members: dict[int, str] = field(default_factory=dict)
     """The addresses (``tcp://host:port``) at which the founding members reach each other, including this one."""
     store: str = ""

@@ -40,7 +40,7 @@ class DaemonRecord:
     pods_ended: bool = False
     """Whether the daemon is stopping and has finished stopping its pods."""
     settings: dict[str, Any] = field(default_factory=dict)
-    """The document of its configuration; empty for a joined node."""
+    """The daemon's configuration as a JSON document; empty for a joined node."""
 
     def alive(self) -> bool:
         return process_start_ticks(self.pid) == self.start_ticks

@@ -32,13 +32,13 @@ RESERVABLE = ("cpu", "memory", "ephemeral-storage")
 NAMESPACED_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.", "net.")
 """The prefixes of the sysctls that a node may allow. Any other sysctl would change the whole machine."""
 MIN_MEMORY_BYTES = 1024**2
-"""A smaller amount lacks its unit, or has m (thousandths) in place of M."""
+"""The smallest accepted ``memory`` value. A smaller one probably lacks its unit, or has m (milli) in place of M."""
 MAX_SHUTDOWN_SECONDS = 600
 """The most time that a daemon gives its pods when it stops."""
 
 
 def checked(section: Section, folder: Path) -> Section:
-    """The section with absolute paths; relative ones begin at ``folder``. Raises ``ConfigError``."""
+    """Validate the ``kubelet`` section and resolve its relative paths against ``folder``. Raises ``ConfigError``."""
     try:
         named = _mapping(section.get(BY_NAME))
         named = {str(name): _mapping(own) for name, own in named.items()}
@@ -128,7 +128,7 @@ def _shutdown(values: Section, place: str) -> tuple[Stage, ...]:
     return ((0, whole - critical), (CRITICAL_PRIORITY, critical)) if whole else stages
 
 
-# The readers of single values raise ValueError.
+# The functions below each parse one setting's value, and raise ValueError if it is invalid.
 
 
 def _mapping(value: Any, keys: tuple[str, ...] = ()) -> Section:

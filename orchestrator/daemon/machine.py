@@ -12,7 +12,7 @@ SIOCGIFADDR = 0x8915
 """The request for the IPv4 address of an interface (netdevice(7))."""
 IPV6_ADDRESSES = Path("/proc/net/if_inet6")
 INTERNAL = ("br-", "docker", "lo", "pd", "veth", "virbr")
-"""Beginnings of the names of interfaces that lead to containers. Their addresses change with them."""
+"""Name prefixes of loopback, container and VM interfaces. Container addresses change as containers come and go."""
 PASSING = 0x01 | 0x08 | 0x20
 """Flags of IPv6 addresses that are temporary, in use by another machine, or no longer preferred (linux/if_addr.h)."""
 
@@ -28,7 +28,7 @@ def address() -> str:
 
 
 def ipv6_address() -> str:
-    """The IPv6 address of the machine that others may reach, one of the Internet if it has one; "" if it has none."""
+    """An IPv6 address at which other machines may reach this one, preferably a global one; "" if there is none."""
     lasting = [ipaddress.IPv6Address(address) for address in _ipv6(passing=False)]
     return str(min(lasting, key=lambda one: not one.is_global)) if lasting else ""
 
@@ -43,7 +43,7 @@ def _ipv4() -> list[str]:
             try:
                 answer = fcntl.ioctl(probe.fileno(), SIOCGIFADDR, request)
             except OSError:
-                continue  # it has no IPv4 address
+                continue  # the interface has no IPv4 address
             found.append(socket.inet_ntoa(answer[20:24]))
     return found
 

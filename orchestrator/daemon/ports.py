@@ -19,7 +19,7 @@ def free_port(host: str = "127.0.0.1") -> int:
 
 
 def free_ports(count: int, host: str = "127.0.0.1", besides: Collection[int] = ()) -> list[int]:
-    """Different ports, none of them in ``besides``, that are free as ``free_port`` says."""
+    """``count`` distinct ports that are free now, outside the ephemeral range, and not in ``besides``."""
     tried = random.SystemRandom().sample(PORTS, TRIES)
     found = list(islice((port for port in tried if port not in besides and _free(host, port)), count))
     if len(found) < count:

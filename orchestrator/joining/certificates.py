@@ -57,7 +57,7 @@ def decision(found: Object, name: str) -> bytes:
 
 
 def _request(node: str, key: bytes) -> bytes:
-    """The request (PEM) for the user of a node."""
+    """The certificate signing request (PEM) for a node's user identity."""
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.x509.oid import NameOID

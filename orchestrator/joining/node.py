@@ -33,7 +33,7 @@ from orchestrator.joining.relay import ApiRelay
 from orchestrator.joining.renewal import Renewal
 
 REQUEST_SECONDS = 15.0
-"""Shorter than the lease, so that a server that vanished does not hold back the next heartbeat."""
+"""The timeout of API requests. It is shorter than the node's Lease, so a lost server does not block heartbeats."""
 AUTHORITY = "kubelet-ca"
 SERVER = "kubelet"
 """The file names of the CA and of the serving certificate for the kubelet's port."""

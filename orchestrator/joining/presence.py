@@ -1,4 +1,4 @@
-"""Notices when somebody deletes this node from the cluster, and ends it."""
+"""Notices when somebody deletes this node from the cluster, and then stops the node."""
 
 from __future__ import annotations
 

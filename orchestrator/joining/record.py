@@ -24,7 +24,7 @@ class Membership(msgspec.Struct, frozen=True, kw_only=True):
 
     url: str
     others: tuple[str, ...] = ()
-    """More API servers of the cluster, for when this one is gone."""
+    """The URLs of the cluster's other API servers, used if the server at ``url`` is unreachable."""
     cluster: Cluster
     name: str
     address: str
@@ -33,7 +33,7 @@ class Membership(msgspec.Struct, frozen=True, kw_only=True):
     labels: dict[str, str] = {}
     taints: list[dict[str, str]] = []
     pod_cidr: str = ""
-    """The addresses of its pods; empty until the cluster has assigned them."""
+    """The node's pod CIDR; empty until the cluster has assigned it."""
     settings: dict[str, Any] = {}
 
 
@@ -80,5 +80,5 @@ def applied(config: ClusterConfig, membership: Membership) -> ClusterConfig:
         service_cidr=services,
         cluster_domain=membership.cluster.domain,
         pod_cidr=pods,
-        load_balancer_addresses="",  # only the API server's machine serves these addresses
+        load_balancer_addresses="",  # only the API server's machine serves load balancer addresses
     )

@@ -17,7 +17,7 @@ from orchestrator.joining.record import CLIENT
 
 LOOK_SECONDS = 3600.0
 RENEWED_AT = 0.7
-"""The part of its lifetime after which a certificate is renewed: most of the rest is for retries."""
+"""The fraction of its lifetime after which a certificate is renewed. The remaining time allows for retries."""
 
 
 class Look(Tell):
