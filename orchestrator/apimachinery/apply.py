@@ -67,7 +67,7 @@ class Entry(msgspec.Struct, frozen=True):
 
     @property
     def identity(self) -> tuple[str, str, str, str]:
-        """The key of the entry. Apply entries of one manager are the same entry for all API versions."""
+        """The key of this ``managedFields`` entry. It includes the API version only for an Update entry."""
         return self.manager, self.operation, self.version if self.operation == "Update" else "", self.subresource
 
 

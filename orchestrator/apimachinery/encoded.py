@@ -18,7 +18,7 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
 
 EMPTY = b""
-"""An absent part, such as the status of an object without one."""
+"""The encoding of a part that an object lacks, such as the status of an object without one."""
 
 
 class Encoded(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -62,12 +62,12 @@ def encode(obj: Object, revision: int = 0) -> Encoded:
 
 
 def encode_part(value: Object | None) -> bytes:
-    """Encode a single part; None is the absent part."""
+    """Encode one part of an object (metadata, status or the rest) as MessagePack. None becomes empty bytes."""
     return EMPTY if value is None else _encode(value)
 
 
 def decode_part(part: bytes) -> Object:
-    """Decode a single part to a new dict, {} for the absent part."""
+    """Decode one part of an object (metadata, status or the rest) to a new dict. Empty bytes become {}."""
     value: Object = _decode(part) if part else {}
     return value
 

@@ -94,7 +94,7 @@ OMITTED = object()
 
 
 class FieldError(msgspec.Struct, frozen=True):
-    """A validation error. ``str()`` is its text in the message after "is invalid: ", ``body()`` that of its cause."""
+    """A validation error. ``str()`` gives the field's path and the message, ``body()`` only the message."""
 
     type: ErrorType
     field: str
@@ -112,7 +112,7 @@ class FieldError(msgspec.Struct, frozen=True):
 
 
 _MARKUP = {ord(mark): f"\\u{ord(mark):04x}" for mark in "<>&"}
-"""Go's encoder escapes these characters."""
+"""The HTML characters that Go's JSON encoder escapes, with their escapes."""
 
 
 def _value_text(value: Any) -> str:

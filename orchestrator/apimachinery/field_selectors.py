@@ -10,7 +10,7 @@ from typing import Any
 from orchestrator.apimachinery.selectors import SelectorError
 
 REMEMBERED = 256
-"""Cached selectors. Few are enough: each kubelet uses its own node's selector only once."""
+"""The maximum number of cached selectors. Few are enough: each kubelet uses its own node's selector only once."""
 
 
 class FieldTerm:

@@ -9,9 +9,10 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 MIN_BYTES = 64
-"""For shorter parts the lookup costs more than the memory saved."""
+"""The minimum size of an encoded part that is interned. For shorter parts the lookup costs more than the memory
+saved."""
 MAX_LABELS = 16_384
-"""Cached label sets: enough for all pod templates in use."""
+"""The maximum number of cached label sets: enough for all pod templates in use."""
 MAX_PARTS = 16_384
 """The number of cached parts, about 1 KB each; the cache is cleared when the process is idle. It must hold the nodes or
 pods that change at once: with half as many, informers miss 40 % of the statuses while 5,000 nodes start."""
@@ -74,7 +75,7 @@ def interned_at(revision: int, parts: tuple[bytes, ...], before: Sequence[bytes]
     if found is None:
         held = before or (b"",) * len(parts)
         pairs = zip(held, parts, strict=True)
-        # As ``interned`` does, but without a call for each part.
+        # ``interned`` is inlined here, which saves a function call for each part.
         found = tuple([old if old == part else part if len(part) < MIN_BYTES else cached(part) for old, part in pairs])
         _recent.keep(revision, found)
     return found

@@ -147,7 +147,7 @@ def _remove(root: list[Any], path: str, operation: dict[str, Any]) -> None:
 
 
 def _replace(root: list[Any], path: str, operation: dict[str, Any]) -> None:
-    """Against the RFC, a field that does not exist is added, as long as the object around it exists."""
+    """The ``replace`` operation. Contrary to RFC 6902, it adds a missing field if the parent object exists."""
     value = _value(operation)
     if not path:
         if not isinstance(value, (dict, list)):

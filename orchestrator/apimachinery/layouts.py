@@ -19,7 +19,7 @@ from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.shapes import OMIT_EMPTY, POINTER, FieldShape, Shape
 
 MAX_LAYOUTS = 16_384
-"""Cached layouts: enough for all built-in types and many custom resources."""
+"""The maximum number of cached layouts: enough for all built-in types and many custom resources."""
 MAX_FLAT = 64
 """Maximum number of cached field sets per layout. A type needs only a few; a map could have any number."""
 _CONTAINERS = frozenset((dict, list))

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from functools import lru_cache
 
 REMEMBERED = 512
-"""Cached results per rule: labels and images repeat often, object names do not."""
+"""The maximum number of cached results per validation rule: labels and images repeat often, object names do not."""
 
 NameRule = Callable[[str], list[str]]
 

@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import Any
 
 REMEMBERED = 8192
-"""Cached results of each parsing function."""
+"""The maximum number of cached results of each parsing function."""
 
 NANO = 10**9
 MAX_VALUE = (2**63 - 1) * NANO

@@ -13,7 +13,7 @@ from orchestrator.apimachinery.names import label_key, label_value
 from orchestrator.apimachinery.quoting import quote
 
 REMEMBERED = 1024
-"""Cached selectors, by their text."""
+"""The maximum number of parsed selectors that are cached by their text."""
 
 _INT64 = 2**63
 _OPERATORS = ("in", "notin", "=", "==", "!=", "gt", "lt", "exists", "!")

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 
 REMEMBERED = 4096
-"""Cached timestamps; objects created in the same second share one."""
+"""The maximum number of cached timestamps; objects created in the same second share one."""
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 

@@ -44,7 +44,7 @@ async def run(kubeconfig: str, cell: Cell) -> None:
 
 def main() -> int:
     gc.disable()
-    # With 30,000 pods collections took up to 1.3 s, which would count as latency of the server.
+    # With 30,000 pods a garbage collection took up to 1.3 s, which would count as latency of the server.
     first = json.loads(sys.stdin.readline())
     with asyncio.Runner(loop_factory=new_loop) as runner:
         runner.run(run(first["kubeconfig"], Cell(**first["cell"])))

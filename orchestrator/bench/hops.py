@@ -40,7 +40,7 @@ HOPS: tuple[tuple[str, str], ...] = (
 )
 """The component for each path; the first match counts. Code in other files is charged to its caller."""
 SHARED = "apiserver: chain and commit"
-"""Code that serves every verb. It is charged to the verb that called it, if there is one."""
+"""The component name for API server code that all verbs share. Its time is charged to the calling verb, if any."""
 
 
 class Hops:
@@ -67,12 +67,12 @@ class Hops:
     ) -> None:
         self.seconds += time.thread_time() - self._began
         signal.setitimer(signal.ITIMER_PROF, 0)
-        # By default a signal that is still pending would end the process.
+        # With the default handler, a SIGPROF that is still pending would end the process.
         signal.signal(signal.SIGPROF, signal.SIG_IGN if self._before is signal.SIG_DFL else self._before)
         gc.callbacks.remove(self._collector)
 
     def microseconds(self, per: int) -> dict[str, float]:
-        """CPU time per item by component, the largest first, then the garbage collector and the total."""
+        """CPU microseconds divided by ``per``: by component, largest first, then garbage collector and total."""
         total = sum(self.stacks.values()) or 1
         spent: Counter[str] = Counter()
         for stack, count in self.stacks.items():

@@ -37,7 +37,7 @@ async def rounds(session: Session) -> None:
 
 
 Step = Callable[[], Awaitable[Object]]
-"""Runs a phase and returns its figures. The costs are divided by the figure ``pods``."""
+"""Runs a phase and returns its figures. The phase's costs are divided by the entry ``pods`` of that result."""
 
 
 async def phase(session: Session, number: int, name: str, step: Step) -> None:
@@ -158,7 +158,7 @@ def _failure(session: Session, names: list[str]) -> list[tuple[str, Step]]:
 
 
 async def _failed(session: Session) -> Object:
-    """Stop some nodes. Ends when as many pods as before are Ready on the others."""
+    """Stop some nodes. Ends when as many pods as before are Ready on the remaining nodes."""
     tracker, total = session.tracker, len(session.tracker.pods)
     answer = await tell({"need": "fail", "share": session.cell.share})
     lost = set(answer["nodes"])

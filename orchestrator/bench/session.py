@@ -42,7 +42,7 @@ class Session:
     tracker: PodTracker = field(default_factory=PodTracker)
     latencies: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
     silence: asyncio.Lock = field(default_factory=asyncio.Lock)
-    """While this is locked the probe sends no requests."""
+    """While this lock is held, the task that measures API latency sends no requests."""
 
     async def settled(self) -> None:
         """Wait until the default service account exists and every node is registered."""

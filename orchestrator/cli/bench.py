@@ -126,7 +126,7 @@ def table(report: dict[str, Any]) -> str:
 
 
 def by_actor(report: dict[str, Any], phase: str) -> list[str]:
-    """Two columns for the last round of a phase: CPU per hop, and memory per kind of actor."""
+    """Two columns for the last round of a phase: CPU per component, and memory per kind of actor."""
     row = [row for row in report["rounds"] if row["phase"] == phase][-1]
     spent = sorted(row["cpu_microseconds_per_pod_by_hop"].items(), key=lambda item: -item[1])
     held = list((row.get("memory") or {}).get("held_mb_by_actor", {}).items())

@@ -15,7 +15,7 @@ from orchestrator.cli.terminal import CommandError, Lines, duration
 from orchestrator.daemon import datadir, shutdown_order
 
 GRACE_SECONDS = 60
-"""The most time that pods get to end by default. Most ask for 30 s."""
+"""The default limit on the grace period of pods when the daemon stops. Most pods ask for 30 s."""
 MAX_GRACE_SECONDS = 600
 SILENT_SECONDS = 45.0
 """After the pods' deadline, the command stops waiting for a daemon that reports no progress for this long."""

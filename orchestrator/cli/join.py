@@ -132,7 +132,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def moved(held: Membership, urls: Sequence[str], data_dir: Path) -> Membership:
-    """The membership with ``urls`` as its servers. Raises ``JoinError`` if none of ``urls`` was its server before."""
+    """The node's join state with ``urls`` as its API servers. Raises ``JoinError`` if it knew none of them."""
     from orchestrator.joining.errors import JoinError
 
     if not {held.url, *held.others}.intersection(urls):
@@ -143,7 +143,7 @@ def moved(held: Membership, urls: Sequence[str], data_dir: Path) -> Membership:
 
 
 def reconfigured(held: Membership, options: argparse.Namespace, data_dir: Path) -> Membership:
-    """The membership with newly read settings, except for the runtime, which holds the node's containers."""
+    """The node's join state with its settings read again. The runtime is kept: it holds the node's containers."""
     kept = {"runtime": held.settings.get("runtime", "auto")}
     return msgspec.structs.replace(held, settings=document(configured(options, data_dir)) | kept)
 

@@ -29,7 +29,7 @@ BINDINGS = (
 
 
 def needed_objects() -> list[tuple[str, Object]]:
-    """The objects, each with the path to create it at."""
+    """The RBAC objects that joining nodes need, each with the API path at which it is created."""
     network = [{"apiGroups": [group], "resources": kinds, "verbs": READ} for group, kinds in NETWORK]
     names = [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get"]}]
     made = _role("podium:node-names", names), _role("podium:node-network", network)

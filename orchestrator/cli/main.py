@@ -29,7 +29,7 @@ def parsed(parser: argparse.ArgumentParser, words: list[str]) -> argparse.Namesp
     end = words.index("--") if "--" in words else len(words)
     try:
         options = parser.parse_intermixed_args(words[:end])
-    except TypeError:  # raised for a parser with subcommands
+    except TypeError:  # ``parse_intermixed_args`` does not support subcommands.
         options = parser.parse_args(words[:end])
     options.after = words[end + 1 :]
     return options

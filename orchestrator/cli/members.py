@@ -76,7 +76,7 @@ def _members(data_dir: Path, count: int) -> dict[int, str]:
 
 
 def prepare(data_dir: Path, number: int, address: str, now: float) -> Path:
-    """Create the directory of a new member, with its keys and the addresses of the others."""
+    """Create the directory of a new control plane member, with its keys and the addresses of all members."""
     from orchestrator.composition.pki import share
 
     members = {int(other): place for other, place in json.loads((data_dir / FOUNDERS).read_text()).items()}

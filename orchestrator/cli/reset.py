@@ -15,7 +15,7 @@ MADE = (
     *("nftables", "joined"),
     *("store", "pki", "pods", "volumes", "claims", "nodes", "kubeconfig", "daemon.json", "daemon.log", "identity"),
     *("service-range", "history", members.FOUNDERS, members.JOIN),
-    "network",  # Deleted last: after a failure it tells the next attempt that Docker can delete the rest.
+    "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
 )
 """The files and folders that a cluster creates in its data directory."""
 

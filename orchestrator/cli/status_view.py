@@ -12,7 +12,7 @@ Object = dict[str, Any]
 HEALTHY, DEGRADED, DOWN = "●", "◐", "○"
 ALIVE = ("running", "starting", "idle", "working")
 SHARED_LINE_CHILDREN = 6
-"""From this number on, healthy siblings of one kind share a line: 1,000 kubelets do not print 1,000 lines."""
+"""The minimum number of healthy sibling actors of one kind that share a line, so 1,000 kubelets print one line."""
 NAME_WIDTH = 15
 SHOWN_UNREADY = 3
 COLUMNS = ("MAILBOX", "MSG/S", "HANDLED", "RESTARTS")

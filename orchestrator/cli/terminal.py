@@ -21,7 +21,7 @@ class Lines:
     """Prints the progress of a slow command: a line every ``LINE_SECONDS`` if it has changed, none for a fast one."""
 
     def __init__(self, hint: str) -> None:
-        """``hint`` is how to speed it up. It is added to the first line."""
+        """``hint`` tells the user how to speed up the command. It is added to the first progress line."""
         self._hint = f" · {hint}"
         self._text = ""
         self._next = time.monotonic() + LINE_SECONDS

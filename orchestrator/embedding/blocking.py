@@ -92,7 +92,7 @@ class BlockingCluster:
         return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result()
 
     def fork(self, at: int | str = 0, *, serve: bool = False) -> BlockingCluster:
-        """A copy in a thread of its own: ``with cluster.fork() as copy``."""
+        """A copy of the cluster that runs in its own thread: ``with cluster.fork() as copy``."""
         source: Any = self.cluster  # This is a ``Cluster``; importing that class here would be circular.
         return BlockingCluster(self.call(source.copier(at, serve=serve)))
 

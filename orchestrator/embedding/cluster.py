@@ -218,9 +218,9 @@ class Fork(Cluster):
         self._dump = dump
         self._inherited = rules
         self.skipped: list[Skipped] = []
-        """What could not be copied, and why."""
+        """The objects that could not be copied into this cluster, each with the reason."""
         self.before: Picture = {}
-        """The pods of each workload at the beginning."""
+        """The pods of each workload when this copy of a cluster started."""
 
     async def __aenter__(self) -> Fork:
         from orchestrator.testing.forking import look, restore_in_place

@@ -11,7 +11,7 @@ from orchestrator.store.protocol import Changes, WatchEnded
 
 
 class Due(Tell):
-    """The oldest delayed frame is due."""
+    """Tells the actor to deliver the oldest delayed batch of watch events."""
 
 
 class DelayedWatcher(Actor):

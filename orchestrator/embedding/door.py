@@ -16,8 +16,8 @@ from orchestrator.daemon.config import ClusterConfig
 
 HOST = "127.0.0.1"
 IN_MEMORY = (Path("/dev/shm"),)
-"""Directories in memory. ``ssl`` loads keys only from files, and on a disk these may take longer to delete than the
-keys take to create."""
+"""RAM-backed directories for keys. ``ssl`` loads keys only from files, which on a disk may take longer to delete than
+the keys take to create."""
 
 
 def listen() -> socket.socket:

@@ -30,7 +30,7 @@ class TimeIsReal(RuntimeError):
 
 
 class NotSimulated(RuntimeError):
-    """A fault needs a simulated part, and the cluster has a real one."""
+    """A fault can be injected only into a simulated component, but this cluster uses the real one."""
 
     def __init__(self, fault: str, part: str) -> None:
         super().__init__(fault, part)

@@ -19,7 +19,8 @@ from orchestrator.store.protocol import Causes, Get, Step, Value
 
 
 async def gather(client: Client, store: Ref[Any], kind: Kind, found: Object | None) -> Evidence:
-    """The evidence about ``found``. If the server does not answer, only the object itself."""
+    """Reads the cluster state that explains the object ``found``. If the server fails, the result has only
+    ``found``."""
     if found is None:
         return Evidence(None)
     try:

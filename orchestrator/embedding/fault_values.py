@@ -14,7 +14,7 @@ RANGES = {"share": (0, 1), "seconds": (0, math.inf), "times": (0, math.inf), "re
 
 
 def check(fault: Fault) -> None:
-    """Raises ``ValueError``, which names the argument."""
+    """Raises ``ValueError`` if an argument of ``fault`` is invalid. The message names the argument."""
     if isinstance(fault, ClockSkew):
         if not math.isfinite(fault.seconds):
             raise ValueError(f"seconds: expected a number, found {fault.seconds}")

@@ -56,7 +56,7 @@ class Drop(Ask[bool]):
 
 
 class Late(Ask[bool]):
-    """This share of the writes fails for the caller, but is applied within ``seconds``."""
+    """Makes a ``share`` (0 to 1) of the writes fail for the caller, and still applies them within ``seconds``."""
 
     share: float
     seconds: float

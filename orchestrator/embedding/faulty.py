@@ -61,7 +61,7 @@ FAULTS = "faults"
 """The path of the actor that injects faults. Faults never hit it."""
 
 MAX_SUFFERED = 100
-"""The newest faults that a test's failure report shows."""
+"""The maximum number of recent faults that are kept for a test's failure report."""
 FAULT_SECONDS = 600.0
 """Time limit, on the cluster's clock, for putting one fault into effect."""
 

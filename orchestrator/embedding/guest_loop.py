@@ -28,7 +28,7 @@ THREAD_SECONDS = 1.0
 """The most real time for which virtual time stands still while a thread of the program works, such as a handler that is
 not async. A thread that works longer, such as a kopf daemon, continues in real time."""
 RESOLUTION_SECONDS = 1e-6
-"""Timers are due this much early, because virtual time is a sum of floats."""
+"""How early a timer may fire. Virtual time is a sum of floats, so it has rounding errors."""
 HOUSEKEEPING = ("aiohttp.helpers", "_weakref_handle")
 """The timer by which a connection pool of aiohttp looks every 15 s for connections that were idle, in real time."""
 HOUSEKEEPING_SECONDS = 86_400.0
@@ -54,7 +54,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self._around = asyncio.get_running_loop()
         self._calendar = Calendar(clock) if isinstance(clock, VirtualClock) else None
         self._sockets: weakref.WeakValueDictionary[int, socket.socket] = weakref.WeakValueDictionary()
-        """The connections that this loop has opened, by their own port."""
+        """The connections that this loop has opened, by local port."""
         self._due: float | None = None
         self._timer: Handle | None = None
         self._around.add_reader(self._polled.fileno(), self.turn)

@@ -31,7 +31,7 @@ class Cuttable(Protocol):
     def call(self) -> Call: ...
 
     def silence(self) -> None:
-        """Stop its events without notifying the watcher."""
+        """Stop the events of the watch without notifying the watcher."""
 
     def end(self) -> None:
         """Notify the watcher, as a connection reset would."""
@@ -71,7 +71,7 @@ class Links:
         self._cut: set[str] = set()
         self._open: dict[Cuttable, None] = {}
         self._ends: list[Handle] = []
-        """The timers of outages."""
+        """The timers that end simulated outages of the API server."""
 
     def cut(self, user: str) -> None:
         """Cut the link of a user. Its open watches stay silent even after the link is restored."""
@@ -260,4 +260,4 @@ async def _arrive(clock: Clock, seconds: float, ask: Callable[[], Coroutine[Any,
     try:
         await ask()
     except (TransportError, StatusError):
-        return  # The caller already got an error, so nobody waits for this one.
+        return  # The caller already got an error, so nobody waits for the result of the late write.

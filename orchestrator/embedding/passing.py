@@ -1,4 +1,4 @@
-"""A transport whose requests let virtual time advance: an answer may have to wait for a restart, which needs time."""
+"""A client transport that lets virtual time advance during a request, whose answer may wait for an actor's restart."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ class Passing(Protocol):
 
 
 class PassingTransport:
-    """Sends requests through ``inner`` while time advances."""
+    """Sends requests through ``inner`` and lets virtual time advance until they are answered."""
 
     def __init__(self, inner: Transport, passing: Passing) -> None:
         self._inner = inner

@@ -13,7 +13,7 @@ LOOK_SECONDS = 0.05
 
 
 class Patience:
-    """How long one ``wait`` goes on in real time, at most ``timeout`` seconds since its beginning."""
+    """Decides how long one ``wait`` continues in real time: at most ``timeout`` seconds after it began."""
 
     def __init__(self, door: ServedDoor | None, timeout: float) -> None:
         self._door = door

@@ -49,7 +49,7 @@ async def chain_lines(
     async def replay(key: str, node: str, objects: Mapping[str, Sequence[Encoded]]) -> Object:
         from orchestrator.scheduler.replay import explain
 
-        # This runs inline, because a deterministic loop has no threads.
+        # The scheduling decision is replayed on the event loop, because a deterministic loop has no threads.
         return explain(config.scheduler, key, node, objects)
 
     return list(lines(await story(api, MASTERS, Subject(kind, namespace, name), replay), now))

@@ -87,7 +87,7 @@ class EventSink(DelayedWatcher):
 
 
 class ServedDoor(HttpDoor):
-    """Answers as soon as ``usable`` is set; until then requests wait, as on a server that is slow.
+    """The HTTPS server of an embedded cluster. Requests wait until ``usable`` is set, as on a slow server.
 
     ``listener`` accepts connections before the start and during restarts.
     """

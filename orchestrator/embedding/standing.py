@@ -130,7 +130,7 @@ class StandingFaults:
         return [(one.fault, one) for one in self._held if isinstance(one.fault, kind) and one.hits(call)]
 
     def worst(self, kind: type[F], call: Call, amount: Callable[[F], float]) -> tuple[float, Standing | None]:
-        """The largest amount of the faults of a type that hit ``call``; 0 if none does."""
+        """The largest ``amount`` (such as a delay) among ``kind`` faults that match ``call``, and its fault; else 0."""
         found = ((amount(fault), one) for fault, one in self.of(kind, call))
         return max(found, key=lambda pair: pair[0], default=(0.0, None))
 

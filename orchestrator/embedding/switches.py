@@ -104,7 +104,7 @@ class Switches:
 
 
 def _converted(name: str, value: Any, wanted: Any) -> Any:
-    """Raises ``ValueError``, which names the argument."""
+    """Converts the argument ``name`` to the type ``wanted``. Raises ``ValueError``, which names the argument."""
     try:
         return msgspec.convert(value, wanted, strict=False)
     except msgspec.ValidationError as error:

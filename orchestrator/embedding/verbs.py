@@ -44,7 +44,7 @@ from orchestrator.store.protocol import Range
 POLL_SECONDS = 0.05
 """The longest pause between two checks of what ``wait`` waits for, on the cluster's clock."""
 FIRST_POLL_SECONDS = 0.005
-"""The first pause in real time, where most goals are met within milliseconds."""
+"""The first polling interval of ``wait`` in real time, where most goals are met within milliseconds."""
 POLL_SHARE = 0.125
 """In real time each pause is this share of the time waited so far, up to ``POLL_SECONDS``: ``wait`` returns at most
 that much later than it could."""
@@ -53,7 +53,7 @@ QUIET_SECONDS = 1.0
 RESTART_SECONDS = 10.0
 """How long ``apply`` retries while the API server restarts."""
 INSTANT_SECONDS = 1e-6
-"""Added to an advance, so that the work that is due at its last instant is done too."""
+"""The extra time that ``advance`` adds, so that the work that is due at its last instant is done too."""
 MANAGER = "podium-embedder"
 """The field manager of ``apply``."""
 Selection = str | None
@@ -63,9 +63,9 @@ class ClusterVerbs(FaultyCluster):
     """What can be asked of a running cluster; ``Cluster`` adds how it is made and started."""
 
     namespace = "default"
-    """Used where a call names no namespace."""
+    """The namespace for calls that name none."""
     folder: Path | None = None
-    """Searched first for relative paths of manifests."""
+    """The directory in which relative paths of manifests are looked up first."""
     replay = ""
     """The command that repeats this run; the message of a failed ``wait`` ends with it."""
     _injected: Clock | None

@@ -39,7 +39,7 @@ class Follower(Reflector):
 
     async def receive(self, message: Any) -> None:
         if isinstance(message, Open) and not self._found.empty():
-            # The iterator sends the message back once it has caught up. This bounds the queue.
+            # The iterator returns this ``Open`` to the actor after reading the queued changes. This bounds the queue.
             self._found.put_nowait(message)
         else:
             await super().receive(message)

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from orchestrator.embedding.cluster import Cluster
 
 STEP_SECONDS = 36.0
-"""How far virtual time passes at once while a client waits."""
+"""The step by which virtual time advances while a client is connected."""
 PAUSE_SECONDS = 0.01
 """Real time between two steps. Together they limit virtual time to an hour in a second, so that it does not run away
 from a command that computes for long between two requests."""

@@ -21,10 +21,10 @@ MAX_PODS = 10
 MAX_REQUESTS = 10
 MAX_LOGS = 5
 LOG_LINES = 10
-"""Lines shown of the log of each container."""
+"""The maximum number of log lines that the report shows for each container."""
 MAX_CHANGES = 4
 MAX_LINES = 8
-"""Lines shown of one change. The status of a Deployment has a dozen fields."""
+"""The maximum number of lines shown for one change of an object. The status of a Deployment has a dozen fields."""
 
 
 async def overview(cluster: Cluster) -> list[tuple[str, str]]:

@@ -17,7 +17,8 @@ Uids = dict[tuple[str, str], str]
 
 
 async def restore_allocations(cluster: ClusterVerbs, claims: Iterable[Object]) -> list[Skipped]:
-    """Call it after the pods are restored, and before the ResourceSlices, so that the scheduler cannot allocate yet.
+    """Restore the claims' allocations. Call it after restoring pods and before ResourceSlices, so the scheduler cannot
+    allocate yet.
 
     The claims of pods that the copy creates anew, such as those of a Job, are left to the scheduler.
     """

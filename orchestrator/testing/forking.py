@@ -168,7 +168,7 @@ def placed(pod: Object, labels: dict[tuple[str, str], dict[str, str]], deploymen
 
 
 def _spec(spec: Object) -> Object:
-    """The whole spec, on the same node, without the volume that the new API server adds itself."""
+    """A pod's spec, including its node, without the token volume that the new API server adds itself."""
     made = {**spec, "volumes": _own_volumes(spec.get("volumes"))}
     for part in ("containers", "initContainers"):
         if part in spec:
@@ -181,7 +181,7 @@ def _own_volumes(named: Sequence[Object] | None) -> list[Object]:
 
 
 class Workload(msgspec.Struct, frozen=True):
-    """Ready pods by node, the pods that are not ready, and all pods."""
+    """The pods of one workload: the number of ready pods by node, the pods that are not ready, and all pods."""
 
     ready: dict[str, int]
     waiting: tuple[str, ...] = ()

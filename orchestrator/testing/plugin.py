@@ -54,7 +54,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     try:
         parser.addoption("--seed", type=seed_of, default=None, help="run the tests of clusters with this seed")
     except ValueError:
-        pass  # the actor library's plugin has already added it, with the same meaning
+        pass  # the actor library's plugin has already added --seed, with the same meaning
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -304,7 +304,7 @@ class Tenants:
         self._held: list[tuple[dict[str, Any], Any]] = []
 
     def blocking(self, options: dict[str, Any]) -> Any:
-        """The cluster with these ``options``, or one that has an HTTPS port in addition."""
+        """The shared cluster with these ``options``, started if needed. One that also serves HTTPS matches too."""
         for made, held in self._held:
             if made in (options, {**options, "serve": True}):
                 return held
@@ -351,7 +351,7 @@ def kubeconfig(request: pytest.FixtureRequest, cluster: Any, tmp_path: Path) -> 
     """The path of a kubeconfig for the test's cluster."""
     path = tmp_path / "kubeconfig"
     if isinstance(cluster, LazyCluster):
-        setup_of(request.node).kubeconfig = path  # written when the cluster has started
+        setup_of(request.node).kubeconfig = path  # The file is written when the cluster has started.
     else:
         path.write_text(cluster.kubeconfig())
     return path

@@ -166,7 +166,7 @@ class Act(msgspec.Struct, frozen=True):
     patch_type: PatchType | None = None
     labels: str = ""
     fields: str = ""
-    """The selectors of a deletion of many objects."""
+    """``labels`` and ``fields`` are the selectors of a deletecollection request."""
 
 
 def audited(lines: Iterable[str]) -> Iterator[Act]:
@@ -228,7 +228,7 @@ def _patch_type(kind: Kind, body: Any, query: dict[str, str]) -> PatchType:
     """
     if isinstance(body, list):
         return PatchType.JSON
-    if "force" in query:  # only an apply has this parameter
+    if "force" in query:  # Only server-side apply has the parameter ``force``.
         return PatchType.APPLY
     metadata = body.get("metadata") or {}
     finalizers = "finalizers" in metadata and "$setElementOrder/finalizers" not in metadata

@@ -41,7 +41,7 @@ async def reason(api: Ref[Any], who: Identity, asked: Subject) -> Object:
 
 
 async def story(api: Ref[Any], who: Identity, asked: Subject, replay: Replay | None) -> Object:
-    """The writes that led to the object's state, and for a pod with a node why it has that one."""
+    """The writes that led to the object's state, and for a bound pod why the scheduler chose its node."""
     subject = subject_of(asked, await _diagnose(api, who, asked))
     steps = await run_async(chain(subject), partial(read, api, who))
     bound = next((step for step in reversed(steps) if step.node and step.subject == subject), None)

@@ -25,7 +25,8 @@ LINKS = "/podium/v1/links"
 SESSION = f"{ROOT}/session"
 """POST ``{"code": ...}``: exchange the code of a link for a token."""
 WHY, CHAIN = "/podium/v1/why", "/podium/v1/chain"
-"""GET with the ``path`` of an object: the root cause of its state; the writes that led to it."""
+"""GET with the ``path`` of an object: ``WHY`` returns the root cause of its state, ``CHAIN`` the writes that led to
+it."""
 MAX_CODE_BYTES = 1024
 REQUEST_SECONDS = 10.0
 

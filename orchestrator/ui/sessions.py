@@ -41,7 +41,7 @@ class Sessions:
         """For each one-time login code, oldest first: its user, when it expires, and the tab that used it."""
 
     def link(self, who: Identity, now: float) -> str:
-        """A code that ``open`` accepts once."""
+        """Issues a one-time login code for ``who``, which ``open`` exchanges for a session."""
         for code in [code for code, (_, end, _) in self._links.items() if end <= now]:
             del self._links[code]
         while len(self._links) >= MAX_LINKS:

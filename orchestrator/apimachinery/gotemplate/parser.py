@@ -19,7 +19,7 @@ MAX_DEPTH = 100
 
 
 class Scope:
-    """The dot, the variables by name, and the output. An inner scope sees the variables of the outer ones."""
+    """A template scope: the value of ``.``, the variables and the output. It also sees outer scopes' variables."""
 
     __slots__ = ("depth", "dot", "out", "outer", "variables")
 
@@ -56,7 +56,7 @@ class Continue(Exception):
 
 @dataclass(slots=True)
 class Action:
-    """The tokens of an action, which are taken one after the other."""
+    """The tokens of one ``{{ ... }}`` action, which the parser consumes in order."""
 
     tokens: tuple[Token, ...]
     at: int = 0
@@ -72,7 +72,7 @@ class Action:
         return found
 
     def takes(self, *texts: str) -> bool:
-        """Take these tokens if they come next."""
+        """Consume the next tokens if they equal ``texts``. Returns whether they did."""
         coming = self.tokens[self.at : self.at + len(texts)]
         if [token.text for token in coming if token.kind in ("mark", "word")] != list(texts):
             return False
@@ -94,7 +94,7 @@ class Parser:
     depth: int = 0
 
     def block(self, ends: tuple[str, ...]) -> tuple[Run, Action]:
-        """The content up to one of the actions in ``ends``, and that action. An empty name is the end of the text."""
+        """Parses up to an action named in ``ends`` ("": the end of the text). Returns the block and that action."""
         self.depth += 1
         if self.depth > MAX_DEPTH:
             raise TemplateError(f"more than {MAX_DEPTH} nested blocks")
@@ -163,7 +163,7 @@ class Parser:
         return run
 
     def otherwise(self, end: Action) -> Run:
-        """What follows ``else``, ``else if`` or ``else with``; nothing after ``end``."""
+        """Parses the ``else``, ``else if`` or ``else with`` branch. After ``end`` the branch is empty."""
         if end.tokens[0].text == "end":
             return _all([])
         follows = end.peek()

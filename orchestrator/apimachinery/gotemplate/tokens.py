@@ -32,7 +32,7 @@ class Token(NamedTuple):
 
 
 class Piece(NamedTuple):
-    """A text, or the tokens of an action."""
+    """A piece of a template: literal text, or the tokens of one ``{{ ... }}`` action."""
 
     text: str
     tokens: tuple[Token, ...] | None = None

@@ -59,7 +59,7 @@ class Live(App[None]):
         yield Footer()
 
     def on_mount(self) -> None:
-        self.query_one(TabbedContent).hide_tab(ACTORS)  # The tab is shown once the server turns out to be Podium.
+        self.query_one(TabbedContent).hide_tab(ACTORS)  # This tab appears only if the server is Podium.
         self.query_one(f"#table-{PODS}").focus()
         self.refresh_picture()
         self.set_interval(PERIOD_SECONDS, self.refresh_picture)
@@ -81,7 +81,7 @@ class Live(App[None]):
         self._fill()
 
     def _fill(self) -> None:
-        """Write the rows again where they changed; the cursor stays on its row."""
+        """Update the table rows that changed; the cursor stays on its row."""
         text = self.query_one("#filter", Input).value
         for name, page in self._picture.pages.items():
             table = self.query_one(f"#table-{name}", DataTable)
@@ -173,7 +173,7 @@ class LogScreen(Screen[None]):
             self._write(Text(str(error), style="red"))
 
     def _write(self, text: Text) -> None:
-        with suppress(RuntimeError, NoMatches):  # raised if the screen was closed or the program has ended
+        with suppress(RuntimeError, NoMatches):  # These mean that the screen or the program has closed.
             self.app.call_from_thread(self.query_one(RichLog).write, text)
 
     def action_leave(self) -> None:

@@ -241,7 +241,7 @@ class NamedHttpsConnection(http.client.HTTPSConnection):
 
 def tls(access: Access) -> ssl.SSLContext:
     context = ssl.create_default_context(cadata=access.authority.decode() if access.authority else None)
-    # Python 3.13 sets this flag, which rejects the certificates of many clusters.
+    # Python 3.13 sets VERIFY_X509_STRICT by default, which rejects the certificates of many clusters.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if access.insecure:
         context.check_hostname = False

@@ -17,7 +17,7 @@ _CLOCK = re.compile(r"\d{1,2}:\d{2}(:\d{2})?")
 
 
 def server_form(text: str, now: datetime) -> str:
-    """The moment as the server understands it. Times without a zone are in that of ``now``."""
+    """Converts the value of ``--at`` to the server's format. A time without a zone gets the zone of ``now``."""
     text = text.strip().removesuffix("ago").strip()
     if text.isdecimal():
         return text

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from typing import Any
 
 QUIET_SECONDS = 1.0
-"""Shorter operations show no spinner."""
+"""The delay before the spinner appears."""
 REFRESHES_PER_SECOND = 10
 
 

@@ -52,7 +52,7 @@ def review(group: str, kind: str) -> Object:
 
 
 def asked(session: Session, verb: str, what: str, subresource: str) -> Object:
-    """The spec of the review. ``what`` is a type, an object such as deploy/web, or a path of the server."""
+    """The spec of an access review. ``what`` is a type, an object such as deploy/web, or a path of the server."""
     if what.startswith("/"):
         return {"nonResourceAttributes": {"verb": verb, "path": what}}
     word, _, name = what.partition("/")

@@ -34,7 +34,7 @@ class Program(NamedTuple):
     container: str
 
     def run(self, command: list[str], source: IO[bytes] | None = None, sink: IO[bytes] | None = None) -> str | None:
-        """Returns None if the command succeeds, else what it said."""
+        """Run ``command`` in the container. Returns None if it succeeds, else its error message."""
         query = [*(("command", word) for word in command), ("container", self.container), ("stdout", "true")]
         query += [("stderr", "true"), *([("stdin", "true")] if source is not None else [])]
         # Collects stderr, and stdout too if there is no sink: container engines report failures on either.

@@ -169,7 +169,7 @@ def ingress_rule(text: str) -> Object:
 
 
 def ingress_tls(text: str) -> Object:
-    """The TLS entry that a rule asks for; {} if it asks for none."""
+    """The ``spec.tls`` entry for an Ingress rule with the option ``,tls``; {} without that option."""
     rule, comma, option = text.partition(",")
     word, equals, secret = option.partition("=")
     if not comma:

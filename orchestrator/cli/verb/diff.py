@@ -45,7 +45,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def compared(options: argparse.Namespace) -> tuple[Found, Found]:
-    """The selected objects at both moments."""
+    """The selected objects as they were at ``--at``, and at ``--to``."""
     return read(options, options.at), read(options, options.to)
 
 

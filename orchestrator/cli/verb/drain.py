@@ -18,7 +18,7 @@ from orchestrator.cli.verb.cordon import mark, names
 
 Object = dict[str, Any]
 RETRY_SECONDS = 5.0
-"""Wait after an eviction that a PodDisruptionBudget refused; kubectl's value."""
+"""The delay before retrying an eviction that a PodDisruptionBudget refused; kubectl's value."""
 FOREVER = 7 * 86400.0
 
 

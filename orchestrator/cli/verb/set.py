@@ -50,7 +50,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def template_path(obj: Object, title: str) -> tuple[str, ...]:
-    """Where the pod template is; a pod is one itself. Raises ``CommandError`` for other kinds."""
+    """The field path of the object's pod template; empty for a Pod. Raises ``CommandError`` for other kinds."""
     if obj["kind"] == "Pod":
         return ()
     path = ("spec", "jobTemplate", "spec", "template") if obj["kind"] == "CronJob" else ("spec", "template")

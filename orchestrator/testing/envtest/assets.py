@@ -22,7 +22,7 @@ OWN_KUBECTL = """#!/bin/sh
 case "$1" in --kubeconfig=*) KUBECONFIG=${{1#*=}}; export KUBECONFIG; shift;; esac
 exec {python} -m orchestrator.cli.main "$@"
 """
-"""Used where no kubectl is installed: most commands of ``podium`` are the same."""
+"""The script that replaces kubectl where none is installed. It runs ``podium``, which has most of the same commands."""
 
 
 def lay(folder: Path) -> dict[str, str]:

@@ -114,7 +114,7 @@ def keys(flags: PlaneFlags) -> Pki:
 
 @contextmanager
 def _of(flag: str) -> Iterator[None]:
-    """Name the flag in errors about its file."""
+    """Turn errors about the file that ``flag`` names into a ``FlagError`` for that flag."""
     try:
         yield
     except OSError as error:  # ``ssl.SSLError`` is one

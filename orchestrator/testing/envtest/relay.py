@@ -61,7 +61,7 @@ def listen(host: str, port: int) -> socket:
 
 def listen_for_servers(port: int) -> socket:
     name = f"etcd-{port}"
-    if os.path.exists(name):  # left behind by an etcd that was killed
+    if os.path.exists(name):  # An etcd that was killed left this socket file behind.
         os.unlink(name)
     made = socket(AF_UNIX, SOCK_STREAM)
     made.bind(name)

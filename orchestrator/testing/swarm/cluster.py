@@ -24,7 +24,7 @@ SECRET = Secret(b"the members of a swarm's cluster")
 TICK_SECONDS = 0.2
 """Length of a Raft tick. It is longer than in production, so that simulations have fewer events."""
 SEEDS = 8
-"""The base in which a scenario's seed, a member's number and its start count are combined into one seed."""
+"""The multiplier that combines a scenario's seed, a member's number and its start count into one seed."""
 
 
 class SwarmCluster:
@@ -66,7 +66,7 @@ class SwarmCluster:
         return self.members[running[self._contact % len(running)]]
 
     def switch_contact(self) -> None:
-        """Call another member from now on."""
+        """Send the simulated user's requests to the next running member from now on."""
         self._contact += 1
 
     def actors(self) -> list[tuple[int, str]]:
@@ -85,7 +85,7 @@ class SwarmCluster:
         return list(self._disks.values())
 
     def leaders(self, part: str) -> list[int]:
-        """The members that run ``part``, which only one at a time should."""
+        """The members that run the elected leader of the component ``part``. There should be at most one."""
         path = f"control-plane/{part}/leader"
         return [number for number, member in sorted(self.members.items()) if path in member.system.cells]
 

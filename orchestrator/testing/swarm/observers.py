@@ -318,7 +318,7 @@ def replicas_bounded(changes: Sequence[Change], lag: float) -> Iterator[str]:
 
 
 def _most(known: Sequence[tuple[float, int]], now: float, lag: float) -> int:
-    """The highest number wanted within the last ``lag`` seconds."""
+    """The highest desired number of replicas within the last ``lag`` seconds."""
     recent = [number for at, number in known if at > now - lag]
     earlier = [number for at, number in known if at <= now - lag][-1:]
     return max(recent + earlier, default=0)

@@ -82,7 +82,7 @@ class DeletePod(msgspec.Struct, frozen=True):
 
 
 class Write(msgspec.Struct, frozen=True):
-    """Write a new value to a ConfigMap of the ledger."""
+    """Write a new value to a ConfigMap. The module ``ledger`` later checks that the write was not lost."""
 
     name: str
     value: str
@@ -160,12 +160,12 @@ class Step(msgspec.Struct, frozen=True):
 class Scenario(msgspec.Struct, frozen=True):
     seed: int
     seconds: float
-    """The time in which steps happen."""
+    """The length of the period in which the user's actions and the faults happen."""
     members: int
     """The number of control planes: one, or three that share a log."""
     nodes: int
     start_seconds: float
-    """The shortest start of a container; the longest is twice that."""
+    """The shortest time that a container takes to start; the longest is twice that."""
     tight: bool
     """Whether a namespace has a quota that is smaller than its Deployment."""
     crowded: bool
@@ -308,5 +308,5 @@ LOSSES = (Drop, Late, Delay, SlowDisk)
 
 
 def describe(step: Step) -> str:
-    """One line of text."""
+    """Formats a step as one line: its time and its action."""
     return f"{step.at:7.3f} s  {step.act!r}"

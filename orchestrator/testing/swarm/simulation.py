@@ -20,7 +20,7 @@ from orchestrator.testing.swarm.runner import ScenarioRunner
 from orchestrator.testing.swarm.scenario import Scenario, draw, max_lag
 
 CONVERGENCE_SECONDS = 1_800.0
-"""Virtual time after the last fault. The back-off of image pulls is 5 minutes, eviction takes as long, and a ReplicaSet
+"""The time limit for converging after the last fault. Image pull back-off and eviction take 5 minutes, and a ReplicaSet
 with an exhausted quota retries every 1,000 s, as in Kubernetes."""
 NOTICED_SECONDS = 60.0
 """The time within which the cluster detects even the last faults. Detecting a silent node takes 40 s."""
@@ -35,7 +35,7 @@ that makes no progress says so after 10 minutes."""
 WATCH_SECONDS = 0.25
 """The interval between two checks for duplicates."""
 MAX_TURNS = 200_000
-"""Iterations of the loop at one instant, far above any burst. More mean an endless loop of messages."""
+"""The maximum number of event loop iterations at one virtual instant, far above any burst. More mean a livelock."""
 MAX_SHOWN = 5
 
 
