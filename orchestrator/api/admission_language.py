@@ -26,7 +26,7 @@ from orchestrator.apimachinery.encoded import Object
 
 MAX_LANGUAGES = 512
 MAX_PROGRAMS = 1024
-"""Compiled expressions kept for one policy, because validation and evaluation need the same ones."""
+"""The most compiled expressions that are cached for one policy. Validation and evaluation need the same ones."""
 
 _KIND, _RESOURCE = object_type("kubernetes.GroupVersionKind"), object_type("kubernetes.GroupVersionResource")
 _USER, _REQUEST = object_type("kubernetes.UserInfo"), object_type("kubernetes.AdmissionRequest")
@@ -70,7 +70,7 @@ OBJECTS = {
         **_fields("timestamp", "lastTransitionTime"),
     },
 }
-"""The fields of the objects of Kubernetes that expressions see."""
+"""The fields of each Kubernetes object type that admission expressions can access."""
 _SEEN = {"object": DYN, "oldObject": DYN, "namespaceObject": _NAMESPACE, "request": _REQUEST}
 _CHECKS = {"authorizer": AUTHORIZER, "authorizer.requestResource": RESOURCE_CHECK}
 _DECLARED = frozenset({"bool", "int", "uint", "double", "string", "bytes", "timestamp", "duration", "null"})
@@ -85,7 +85,7 @@ def language(scope: Scope | None) -> Language:
 
 
 class Language:
-    """What the expressions of one policy, or of all webhooks, may use."""
+    """The CEL environment (variables, types and functions) of one policy, or of all webhooks."""
 
     def __init__(self, params: bool | None, types: dict[str, Type] | None = None, objects: Any = None) -> None:
         """``params`` says whether the variable ``params`` exists; if it is None, ``variables`` does not exist either.

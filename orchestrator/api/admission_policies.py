@@ -34,7 +34,7 @@ ACTIONS = ("Audit", "Deny", "Warn")
 PATCHES = {"ApplyConfiguration": ("applyConfiguration", CONFIGURATION), "JSONPatch": ("jsonPatch", PATCH)}
 """For each ``patchType`` the field of a mutation that holds the expression, and the type of its result."""
 MUTATED = ("CREATE", "UPDATE")
-"""Operations that can be mutated."""
+"""The operations that a mutating policy can apply to."""
 
 
 def _default_policy(obj: Object) -> None:

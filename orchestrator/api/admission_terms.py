@@ -13,13 +13,13 @@ Decide = Callable[[Object], str | None]
 ``verb`` and either ``path`` or the fields of a resource, and with ``serviceAccount`` if it is not about the caller."""
 
 BUDGET = 10_000_000
-"""What all expressions of a policy may cost for one request."""
+"""The total CEL cost that the expressions of a policy may have for one request."""
 MATCH_BUDGET = 2_500_000
 """The total CEL cost that match conditions may have for one request."""
 
 
 class Scope(msgspec.Struct, frozen=True):
-    """What the expressions of a policy may use besides the variables of webhooks."""
+    """The additional variables of a policy's expressions, which webhook expressions do not have."""
 
     params: bool = False
     variables: tuple[tuple[str, str], ...] = ()

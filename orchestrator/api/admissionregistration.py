@@ -23,7 +23,7 @@ _CHOICES = {
     "matchPolicy": ("Equivalent", "Exact"),
     "reinvocationPolicy": ("IfNeeded", "Never"),
 }
-"""Supported values by field."""
+"""The supported values of each enumerated field of a webhook."""
 _URL_FORM = "; desired format: https://host[/path]"
 
 

@@ -126,7 +126,7 @@ def _check_versions(versions: list[Object]) -> list[FieldError]:
 
 
 def _shared_schema(versions: list[Object]) -> Object | None:
-    """The schema, if all versions have the same. Its errors are reported once, as Kubernetes does."""
+    """The schema that all versions share, or None. As in Kubernetes, a shared schema's errors are reported once."""
     schemas = [(each.get("schema") or {}).get("openAPIV3Schema") for each in versions]
     first: Object | None = schemas[0] if schemas else None
     return first if first and all(each == first for each in schemas) else None

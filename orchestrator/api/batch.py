@@ -53,7 +53,7 @@ def default_job(obj: Object) -> None:
     _default_failure_policy(spec.get("podFailurePolicy"))
     labels = template["metadata"].get("labels")
     if labels and not obj["metadata"].get("labels"):
-        # The same dict: labels that the server adds to the template appear on the job too, as upstream.
+        # The job shares the template's dict, so labels that the server adds later appear on both, as upstream.
         obj["metadata"]["labels"] = labels
 
 

@@ -25,7 +25,7 @@ from orchestrator.apimachinery.timestamps import short_duration
 GROUP = "certificates.k8s.io"
 MIN_SECONDS = 600
 MIN_POD_SECONDS, MAX_POD_SECONDS = 3600, 91 * 86400
-"""The lifetime that a PodCertificateRequest may ask for."""
+"""The minimum and maximum lifetime that a PodCertificateRequest may ask for."""
 MAX_KUBERNETES_SECONDS = 86400
 """The maximum lifetime for Kubernetes' own signers, which is also the default lifetime."""
 MAX_DOMAIN = 253
@@ -141,7 +141,10 @@ def _check_bundle_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def _bundle_name(obj: Object) -> NameRule:
-    """The name of a signer's bundle begins with that of the signer, with colons: ``example.com:signer-name:...``."""
+    """The name rule of a ClusterTrustBundle.
+
+    A signer ``example.com/name`` requires the prefix ``example.com:name:``.
+    """
     signer = (obj.get("spec") or {}).get("signerName") or ""
     prefix = signer.replace("/", ":") + ":"
 

@@ -98,7 +98,7 @@ class Walk:
         self.misfit = ""
         """The first error as Kubernetes' converter words it, which a strategic merge patch goes through."""
         self._silent = False
-        """Inside a value with a decoder of its own, whose unknown fields are dropped without an error."""
+        """Whether the current value has a custom decoder in Go, which drops unknown fields without an error."""
         self._depth = 0
         self._path = ""
         """The path with indexes and map keys, for strict errors: ``spec.containers[0].foo``."""

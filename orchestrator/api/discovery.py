@@ -144,7 +144,7 @@ STORED_AS: Final = {
     ("events.k8s.io", "events"): ("", "v1"),
     ("autoscaling", "horizontalpodautoscalers"): ("autoscaling", "v2"),
 }
-"""Group and version in which these resources are stored, if not in the one that is served."""
+"""The storage group and version of each resource that is served under another group or version too."""
 
 
 def storage_version_hash(resource: Resource) -> str:

@@ -75,7 +75,10 @@ def _frees(number: int, values: list[Any]) -> bytes:
 
 
 def _of(fields: Callable[[], Fields]) -> Write:
-    """Writes a message. The tables refer to each other, so ``fields`` is called only when a value is written."""
+    """The writer of a nested message.
+
+    It calls ``fields`` only when it writes, since field tables refer to each other.
+    """
     return lambda number, value: delimited(number, _message(value, fields()))
 
 

@@ -26,7 +26,7 @@ def _default_requests(spec: Object) -> None:
 
 
 def _default_request(request: Object) -> None:
-    request.pop("derivedAttributes", None)  # behind a feature gate
+    request.pop("derivedAttributes", None)  # this field is behind a feature gate
     if not request.get("allocationMode"):
         request["allocationMode"] = "ExactCount"
     if request["allocationMode"] == "ExactCount":

@@ -104,14 +104,14 @@ class Type:
         self.format = ""
         self.gvks: tuple[tuple[str, str, str], ...] = ()
         self.list_type = ""
-        """``atomic``, ``set``, ``map``, or empty, which means atomic."""
+        """The ``x-kubernetes-list-type``: ``atomic``, ``set``, ``map``, or empty, which means atomic."""
         self.list_map_keys: tuple[str, ...] = ()
         self.map_type = ""
-        """``atomic``, or ``granular`` or empty: merged key by key."""
+        """The ``x-kubernetes-map-type``: ``atomic`` or ``granular`` (merged key by key). Empty means granular."""
         self.merge_key = ""
         """For lists, the key of an element in strategic merge patches; empty for a list of scalars."""
         self.strategies: tuple[str, ...] = ()
-        """Any of ``merge``, ``replace``, ``retainKeys``."""
+        """The strategic merge patch strategies: any of ``merge``, ``replace``, ``retainKeys``."""
         self.preserve_unknown = False
         self.nullable = False
         self.embedded = False

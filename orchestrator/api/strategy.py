@@ -24,7 +24,7 @@ from orchestrator.apimachinery.tables import Column
 
 
 def nothing(obj: Object) -> None:
-    """No defaults, or nothing to prepare."""
+    """Does nothing. It is the hook for kinds that have no defaults or need no preparation."""
 
 
 def filled(default: Callable[[Object], None]) -> Callable[[Object], None]:

@@ -41,7 +41,7 @@ SCALARS = {
     "time": TIMESTAMP,
     "micro_time": TIMESTAMP,
 }
-"""The types of expressions by ``Type.kind``; every other kind can have any value."""
+"""The CEL type for each ``Type.kind`` of the API schema. Kinds that are not listed can have any value."""
 
 
 def expression_warnings(policy: Object, kinds: Catalog) -> list[Object]:
@@ -75,7 +75,7 @@ def covered_resources(spec: Object, kinds: Catalog) -> list[Resource]:
 
 
 def _language(spec: Object, kinds: Catalog, resource: Resource) -> Language:
-    """The language of the policy for objects of one kind."""
+    """The CEL environment in which the policy's expressions are checked against one resource."""
     typing = Typing()
     found = typing.of(kinds.type(resource.group, resource.version, resource.kind), resource.kind)
     types = {"object": found, "oldObject": found}

@@ -23,7 +23,7 @@ DEPTH_LIMIT: Final = 200
 overflow."""
 
 ALIAS_LIMIT: Final = 100_000
-"""Values that aliases may repeat in one document. Without a limit, a few lines can expand to billions of values."""
+"""The most values that aliases may repeat in one document. Otherwise a few lines can expand to billions of values."""
 
 _CONSTANTS: Final[dict[str, Any]] = {
     **dict.fromkeys(("", "~", "null", "Null", "NULL")),
@@ -143,7 +143,7 @@ def _is_merge(event: Any) -> bool:
 
 
 def _merged(value: Any) -> list[dict[str, Any]]:
-    """The maps to merge. Earlier ones take precedence."""
+    """The maps that the value of a YAML merge key (``<<``) names. Earlier ones take precedence."""
     sources = value if isinstance(value, list) else [value]
     if not all(isinstance(source, dict) for source in sources):
         raise TextError("yaml: map merge requires map or sequence of maps as the value")

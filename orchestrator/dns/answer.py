@@ -64,7 +64,7 @@ def limit(query: DNSRecord) -> int:
 
 
 def _forward(labels: list[str], name: str, kind: str, zone: Zone, domain: str) -> Records:
-    """``labels`` are the parts of the name before the cluster's domain."""
+    """The records for a name in the cluster's domain. ``labels`` are the parts of the name before that domain."""
     if labels == ["dns-version"]:
         return [_record(name, TXT(VERSION))] if kind in ("TXT", "ANY") else []
     if not labels or labels in (["svc"], ["pod"]):
@@ -97,7 +97,7 @@ def _pod(rest: list[str], name: str, kind: str) -> Records:
 
 
 def _service(service: Service, below: list[str], name: str, kind: str, zone: Zone, domain: str) -> Records:
-    """``below`` are the parts of the name before the Service's name, in reverse order."""
+    """The records for a Service's name or a subdomain of it. ``below`` has the subdomain's labels in reverse order."""
     if service.external_name:
         if below:
             raise Unknown(name)

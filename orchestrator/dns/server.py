@@ -170,7 +170,7 @@ class DnsServer(Actor):
             return None
 
     async def completed(self, reply: DNSRecord) -> DNSRecord:
-        """The reply with the addresses behind an alias, such as that of an ExternalName Service."""
+        """Adds to ``reply`` the addresses of its final CNAME's target, as for an ExternalName Service."""
         if open_alias(reply):
             await complete(reply, self._zone, self._domain, partial(self._upstream.ask, whole=True))
         return reply

@@ -9,7 +9,7 @@ from typing import cast
 TIMEOUT_SECONDS = 2.0
 """Timeout for each name server; then the next one is asked."""
 MAX_IN_FLIGHT = 256
-"""Maximum of concurrent queries; further ones fail at once."""
+"""The maximum number of queries that are forwarded at once. Further queries fail immediately."""
 TRUNCATED = 0x02
 """The flag in the third byte of a reply that did not fit into a datagram (RFC 1035, section 4.1.1)."""
 

@@ -46,7 +46,7 @@ class Early:
         return False, b""
 
     def feed_eof(self) -> None:
-        """Part of the interface; the end of the connection is seen by ``Taken``."""
+        """Does nothing, but aiohttp's parser interface requires it. ``Taken`` detects the end of the connection."""
 
 
 async def join(client: Any, backend: Any) -> None:

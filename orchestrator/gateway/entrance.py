@@ -139,7 +139,7 @@ def addresses_of(service: Object) -> tuple[str, ...]:
 def objects(
     gateway: Object, addresses: Sequence[str], ports: Mapping[int, Sequence[int]]
 ) -> tuple[Object, list[Object]]:
-    """The Service of a Gateway that is served at the local ``ports`` of ``addresses``, with their EndpointSlices."""
+    """Builds a Gateway's Service and its EndpointSlices, which point to the local ``ports`` at ``addresses``."""
     metadata = gateway["metadata"]
     name = service_name(metadata["name"])
     owner = {

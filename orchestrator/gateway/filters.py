@@ -51,7 +51,7 @@ def rewrite(filters: Iterable[Object], target: str, prefix: str) -> Rewrite:
 
 
 def _replaced(target: str, path: Object | None, prefix: str) -> str:
-    """``target`` with another path. Only its matched prefix changes, if ``path`` says so."""
+    """Applies the path modifier ``path`` to ``target``: it replaces the whole path or only the matched ``prefix``."""
     if path is None:
         return target
     old, mark, query = target.partition("?")

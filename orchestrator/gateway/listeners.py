@@ -34,7 +34,7 @@ class Listener(NamedTuple):
     conflict: Fault | None
     unresolved: Fault | None
     certificates: tuple[tuple[str, str], ...] = ()
-    """Namespace and name of each Secret."""
+    """The namespace and name of each Secret with a TLS certificate of the listener."""
 
     @property
     def name(self) -> str:

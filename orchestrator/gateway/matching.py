@@ -78,7 +78,7 @@ class Entry(NamedTuple):
 
 
 class Table:
-    """The entries of one port, by the hostname of the listener."""
+    """The routing table of one Gateway port: the route matches, grouped by the hostname of their listener."""
 
     def __init__(self, listeners: Mapping[str, Iterable[Entry]]) -> None:
         ordered = sorted(listeners, key=_precedence)

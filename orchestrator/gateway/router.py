@@ -41,7 +41,7 @@ from orchestrator.proxy.portals import Endpoint
 
 CLASS = "podium"
 KINDS = ("gatewayclasses", "gateways", "httproutes", "referencegrants")
-"""The resources of Gateway API that must be defined."""
+"""The Gateway API resources whose CRDs must be installed before the router starts."""
 OTHER_ROUTES = ("grpcroutes", "tcproutes", "tlsroutes")
 """Optional resources, which are served as soon as they are defined."""
 ALL = ("all",)
@@ -68,7 +68,7 @@ class GatewayRouter(Actor):
         self._default_pair = default_pair
         self._pair: tuple[bytes, bytes] | None = None
         self._entrances: dict[str, Entrance] = {}
-        """The entrance of each Gateway, by the Gateway's key."""
+        """The servers of each Gateway, by the Gateway's key."""
         self._tables: dict[tuple[str, int], Table] = {}
         """The routing table of each port, by the Gateway's key and the port."""
         self._applied: dict[str, tuple[Object, list[Object]]] = {}
@@ -255,7 +255,7 @@ class GatewayRouter(Actor):
         return context_of(*self._pair)
 
     def _certificate(self, listener: Listener) -> ssl.SSLContext:
-        """The first certificate of a listener that is served."""
+        """The TLS context for the listener's first certificate. The listener must be valid."""
         found = self._context("/".join(listener.certificates[0]))
         assert isinstance(found, ssl.SSLContext)
         return found
@@ -374,6 +374,6 @@ def _certificates_alone(old: View | None, new: View | None) -> Iterable[str]:
 
 
 def needed(kinds: Iterable[Kind]) -> dict[str, Kind] | None:
-    """The kinds of ``KINDS`` by resource; None while one is missing."""
+    """The kind of each resource in ``KINDS``; None unless all of these resources are defined."""
     found = {kind.resource: kind for kind in kinds if kind.group == GROUP and kind.resource in KINDS}
     return found if len(found) == len(KINDS) else None

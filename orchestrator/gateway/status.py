@@ -47,7 +47,7 @@ FEATURES = (
     "TLSRoute",
     "TLSRouteModeTerminate",
 )
-"""What the conformance suite of Gateway API calls the supported parts, sorted."""
+"""The supported features, sorted, under the names that the Gateway API conformance suite uses."""
 
 Said = tuple[str, bool, str, str]
 """The type, status, reason and message of a condition."""

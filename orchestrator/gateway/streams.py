@@ -34,7 +34,7 @@ class Streams:
         self._connections: set[asyncio.Task[None]] = set()
 
     async def open(self, address: str) -> int:
-        """Listen on a free port of ``address`` too, and return it."""
+        """Listen on a free port of ``address`` too, and return the port."""
         self._servers.append(await asyncio.start_server(self._accept, **place(address, 0), ssl=self._tls))
         return int(self._servers[-1].sockets[0].getsockname()[1])
 
@@ -82,7 +82,7 @@ async def _connect(endpoints: Sequence[Endpoint]) -> tuple[asyncio.StreamReader,
 
 
 async def _read_hello(reader: asyncio.StreamReader) -> tuple[bytes, str]:
-    """The bytes that were read, and the host that they name. Raises ``ValueError`` if it is not TLS."""
+    """Read a TLS ClientHello. Returns the bytes read and its host name. Raises ``ValueError`` if it is not TLS."""
     early = b""
     while len(early) < MAX_HELLO_BYTES:
         data = await reader.read(READ_BYTES)

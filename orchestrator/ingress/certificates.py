@@ -54,7 +54,7 @@ class Certificates:
         self.hosts: Mapping[str, ssl.SSLContext] = {}
         """The TLS context for each host name or wildcard such as ``*.example.com``. ``*.`` matches all other hosts."""
         self.server = default
-        """The context of the listener. Its own certificate is for hosts that have none."""
+        """The TLS context of the HTTPS listener. It has the default certificate, for hosts without their own."""
         default.sni_callback = self._choose
 
     def _choose(self, connection: ssl.SSLObject, name: str | None, context: ssl.SSLContext) -> None:

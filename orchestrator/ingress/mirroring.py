@@ -36,7 +36,7 @@ class Copy:
 
 
 async def copied(source: AsyncIterable[bytes], copies: list[Copy]) -> AsyncIterator[bytes]:
-    """The pieces of ``source``, which the copies get as well."""
+    """Yield the chunks of the request body ``source``, and feed each chunk to the mirrors' ``copies`` too."""
     try:
         async for piece in source:
             for copy in copies:

@@ -95,9 +95,9 @@ class Proxy(Actor):
         """The addresses of each Service that are outside of the cluster's range."""
         self._included: set[str] = set()
         self._refusal = ""
-        """Why the kernel refused to translate; logged once."""
+        """The last error from installing the DNAT rules, kept so that it is logged only once."""
         self._wanted: dict[str, dict[Front, Portal]] = {}
-        """The translations that each Service needs, by ``namespace/name``."""
+        """The portals (addresses and ports, with their endpoints) that each Service needs, by ``namespace/name``."""
         self._checks: dict[str, dict[Site, Check]] = {}
         """The ``healthCheckNodePort`` checks that each Service needs, by ``namespace/name``."""
         self._health: HealthChecks | None = None
@@ -152,7 +152,7 @@ class Proxy(Actor):
         if service.spec.get("healthCheckNodePort"):
             self._checks[key] = checks(service.object, slices, self._place)
         made = portals(service.object, slices, self._place, await self._zones(slices))
-        # Where nothing listens, the kernel refuses connections at once. That is what clients expect without endpoints.
+        # A portal without endpoints gets no listener, so the kernel refuses connections at once, as clients expect.
         kept = {front: self._translatable(portal) for front, portal in made.items() if self._is_served(portal)}
         if kept:
             self._wanted[key] = kept
@@ -298,6 +298,6 @@ def _slice_keys(old: View | None, new: View | None) -> Iterable[str]:
 
 
 def _pod_keys(old: View | None, new: View | None) -> Iterable[str]:
-    """The same key for all pods: a pod's address changes no Service, but it changes the rules."""
+    """One shared work queue key if a pod's node or address changed, which affects the kernel rules but no Service."""
     places = [view and (view.spec.get("nodeName"), view.status.get("podIP")) for view in (old, new)]
     return () if places[0] == places[1] else ("",)

@@ -30,7 +30,7 @@ class Inner(NamedTuple):
 
 
 def inner(found: Sequence[Candidate], local: bool, place: Place, zones: Mapping[str, str]) -> Inner:
-    """The endpoints behind a cluster address. ``local``: only those of the client's node."""
+    """The endpoints behind a ClusterIP. With ``local``, a client uses only the endpoints on its own node."""
     names = list(dict.fromkeys(name for name, _ in place.nodes)) or [place.node]
     if local:
         near = tuple((name, _of(found, name)) for name in names)

@@ -12,7 +12,7 @@ from orchestrator.proxy.listening import place
 from orchestrator.proxy.portals import Endpoint, Portal
 
 MAX_CONNECTIONS = 4096
-"""Maximum of connections of one portal. Further ones are reset, so that clients fail fast and can retry elsewhere."""
+"""The most connections of one forwarder. Further ones are reset, so that clients fail fast and can retry elsewhere."""
 BACKLOG = 1024
 CONNECT_SECONDS = 5.0
 """Timeout for connecting to an endpoint, after which the next one is tried."""

@@ -142,7 +142,7 @@ def _in_name(address: str) -> str:
 
 @lru_cache(REMEMBERED)
 def _chains(portal: Portal) -> Chains:
-    """The chains of a Service that needs its own.
+    """The nftables chains of a Service port that cannot use the shared chains.
 
     As in kube-proxy, packets from pods whose node has no endpoint are dropped.
     """

@@ -16,9 +16,9 @@ from orchestrator.proxy.listening import bound
 from orchestrator.proxy.portals import Endpoint, Portal
 
 MAX_SESSIONS = 1024
-"""Maximum of sessions of one portal; each has a socket. The least recently used one is closed first."""
+"""The most client sessions per forwarder; each has a socket. The least recently used session is closed first."""
 MAX_WAITING = 16
-"""Datagrams buffered until the session's socket is open; further ones are dropped."""
+"""The most datagrams that are buffered until a session's socket is open. Further datagrams are dropped."""
 IDLE_SECONDS = 60.0
 """Sessions without traffic for this long are closed (Linux forgets UDP flows a little sooner)."""
 

@@ -16,7 +16,7 @@ from orchestrator.routing.plan import Routes, routes
 RETRY_SECONDS = 5.0
 ALL = ("routes",)
 Replace = Callable[[Routes], None]
-"""Makes these the only routes. Blocking. Raises ``OSError``."""
+"""A blocking function that replaces all routes to other machines with the given ones. Raises ``OSError``."""
 
 
 class Retry(Tell):
@@ -24,7 +24,10 @@ class Retry(Tell):
 
 
 class Router(Actor):
-    """``own`` are the nodes of this machine; ``server`` as for ``plan.routes``. Routes stay when the actor stops."""
+    """Maintains the routes to other machines, which stay when the actor stops.
+
+    ``own`` are the nodes of this machine. ``server`` is the API server's address; "" on the API server's machine.
+    """
 
     def __init__(self, informers: Informers, own: Collection[str], server: str, replace: Replace) -> None:
         self._informers = informers

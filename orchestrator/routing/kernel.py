@@ -32,8 +32,8 @@ ONLINK = 4
 
 
 class Kernel:
-    """``pods`` has the addresses of this machine's pods, whose interfaces are at ``bridge``. Without them it can only
-    remove the routes of an earlier start. ``ipv6`` has their second addresses, if they have any.
+    """``pods`` has the addresses of this machine's pods, attached to ``bridge``. Without ``pods``, this class can
+    only remove the routes of an earlier start. ``ipv6`` has the pods' IPv6 addresses, if they have any.
 
     Packets of IPv6 always take the tunnel, because the machines themselves may have IPv4 alone.
     """

@@ -15,7 +15,7 @@ MIN_PREFIX = {4: 12, 6: 64}
 
 
 class Machine(NamedTuple):
-    """``pods`` is the IPv4 range of its pods, which no other machine has."""
+    """A machine of the cluster. ``pods`` is the IPv4 range of its pods, which no other machine has."""
 
     address: str
     pods: str

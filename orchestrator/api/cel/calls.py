@@ -15,7 +15,7 @@ from orchestrator.api.cel.types import Type
 from orchestrator.api.cel.values import runtime_type
 
 MAX_COST = 1_000_000
-"""What one expression may cost."""
+"""The maximum CEL cost of one evaluation of an expression."""
 
 _SILENT = frozenset({"startsWith", "endsWith", "contains", "matches", "dyn"})
 """Functions whose name is left out of error messages, as the names of operators are."""

@@ -13,7 +13,7 @@ from orchestrator.api.cel.estimated_calls import CHECK_COST, PATTERN, TEXT
 from orchestrator.api.cel.values import size
 
 Charge = Callable[[list[Any], Any], int]
-"""Computes the cost from the arguments and the result."""
+"""A function that computes the cost of a call from its arguments and its result."""
 
 
 def charge_of(function: str, overload: str) -> Charge | None:

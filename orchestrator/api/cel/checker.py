@@ -40,11 +40,11 @@ _EQUALITY = ("_==_", "_!=_")
 
 
 class Environment(msgspec.Struct, frozen=True, eq=False):
-    """What expressions may use."""
+    """The variables, types and functions that expressions may use."""
 
     variables: Map[str, Type]
     objects: Map[str, Map[str, Type]] = {}
-    """The fields of objects by the names of their types."""
+    """The fields of each object type, by the type's name."""
     functions: Map[str, tuple[Overload, ...]] = {}
     """Functions besides those of the libraries."""
     patches: bool = False
@@ -250,7 +250,7 @@ class Checker:
         return DYN
 
     def _optional(self, node: Node, found: Type) -> Type:
-        """The type of the value of an item with a ``?``."""
+        """The type inside an optional item (``?x``) of a literal. Reports an error if the item is not an optional."""
         if not is_optional(found) and found.kind not in ("dyn", "error"):
             self._fault(node.at, f"expected type '{optional(found)}' but found '{found}'")
         return unwrapped(found)

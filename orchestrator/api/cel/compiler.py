@@ -152,7 +152,7 @@ class Compiler:
         def run(values: Values) -> Any:
             found = decide(values)
             if values[0] > MAX_COST:
-                raise CostExceeded  # checked here because nested ``optMap`` calls double the cost at each level
+                raise CostExceeded  # needs a limit check here: nested ``optMap`` calls double the cost at each level
             if found is True:
                 values[0] += first_cost
                 return first(values)

@@ -14,7 +14,7 @@ from orchestrator.api.cel.ranges import ANY, MOST, NONE, ONE, Range, plus, scale
 from orchestrator.api.cel.types import CIDR, FORMAT, IP, QUANTITY, SEMVER, URL, Type
 
 TEXT = 0.1
-"""The cost for each character of a text that is read."""
+"""The cost for each character of a string that a function reads."""
 PATTERN = 0.25
 """The cost factor for each character of a regular expression. It is multiplied by the cost of reading the text."""
 CHECK_COST = 350_000
@@ -30,11 +30,11 @@ class Argument(NamedTuple):
     """The first type parameter of ``type``, such as the item type of a list."""
     item_size: Range | None
     value: Any
-    """The value of a literal."""
+    """The argument's value, if the argument is a literal."""
 
 
 Estimate = tuple[Range, Range | None]
-"""The cost, and the size of the result if it is known."""
+"""The estimated cost of a call, and the size of its result if that is known."""
 Arguments = list[Argument]
 
 
@@ -59,7 +59,7 @@ def _read(factor: float, *, keeps: bool = False) -> Callable[[Arguments], Estima
 
 
 def _traversed(arguments: Arguments) -> Estimate:
-    """The estimate for a function that compares or adds all items."""
+    """The cost estimate for a function that compares or adds all items of a list."""
     target = arguments[0]
     if target.item is None:
         return scaled(target.size, TEXT), None

@@ -31,7 +31,7 @@ class Entries(NamedTuple):
 
 
 class Local(NamedTuple):
-    """What is known of a variable within a macro."""
+    """The path and the size bounds of the value that a macro's variable holds."""
 
     place: Place
     size: Range | None
@@ -177,7 +177,7 @@ class Estimator:
         return plus(total, times(count, each))
 
     def _variables(self, node: Fold) -> dict[str, Local]:
-        """The variables for the items of a macro's range."""
+        """The path and size bounds of each loop variable of a macro, by the variable's name."""
         entries, place = self._entries_of(node.range), self._place(node.range)
         is_list = (entries.kind if entries else node.range.type.kind) == "list"
         key = Local((*place, "@indices" if is_list else "@keys"), entries.key if entries else None)

@@ -31,7 +31,7 @@ def _name(node: Node, message: str = "argument must be a simple name") -> str:
 
 
 def _names(arguments: list[Node], message: str) -> tuple[str, str]:
-    """The names of one or two variables. ``message`` is for macros with one."""
+    """The names of a macro's one or two variables. ``message`` is the error if a sole variable is not a name."""
     if len(arguments) == 1:
         return _name(arguments[0], message), ""
     first, second = _name(arguments[0]), _name(arguments[1])

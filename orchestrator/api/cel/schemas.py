@@ -40,7 +40,7 @@ _FORMATS = {
     "date": (TIMESTAMP, 12, 12),
     "date-time": (TIMESTAMP, 21, 32),
 }
-"""Types of strings by their format, with their least size in JSON and their greatest length."""
+"""For each string format: its CEL type, its minimum size in JSON and its maximum length."""
 _SCALARS = {"boolean": (BOOL, 4), "number": (DOUBLE, 1), "integer": (INT, 1)}
 
 
@@ -75,7 +75,7 @@ class Declared(msgspec.Struct, eq=False):
         return found
 
     def objects(self) -> dict[str, Mapping[str, Type]]:
-        """The fields of all types of objects in this one, by the names of the types."""
+        """The fields of each object type nested in this type, itself included, by the type's name."""
         found: dict[str, Mapping[str, Type]] = {}
         if self.type.kind == "object":
             found[self.type.name] = {name: each.type for name, each in self.fields.items()}
@@ -156,7 +156,7 @@ def _object(schema: Object, name: str) -> Declared | None:
 
 
 def with_metadata(schema: Object) -> Object:
-    """The schema of a resource with the fields that all have. Of the metadata, expressions see only the names."""
+    """A resource's schema plus ``kind``, ``apiVersion``, ``metadata.name`` and ``metadata.generateName``."""
     properties = schema.get("properties") or {}
     metadata = (properties.get("metadata") or {}).get("properties") or {}
     given = [properties.get("kind"), properties.get("apiVersion"), metadata.get("name"), metadata.get("generateName")]
@@ -236,7 +236,7 @@ _UNITS = {
     **dict.fromkeys(("m", "min", "minute"), 60),
     **dict.fromkeys(("", "sec", "second"), 1),
 }
-"""Seconds by the units that the format ``duration`` allows besides Go's."""
+"""The length in seconds of each unit that the format ``duration`` allows besides Go's units."""
 
 
 def _duration(text: str) -> Duration:

@@ -14,7 +14,7 @@ _PARAMETRIC = frozenset({"opaque", "list", "map"})
 
 
 class Bindings(dict[str, Type]):
-    """What the parameters stand for, by name. Attempts that failed can be undone."""
+    """The type that each type parameter is bound to, by name. The bindings of a failed match can be undone."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -28,7 +28,7 @@ class Bindings(dict[str, Type]):
         return len(self._before)
 
     def undo(self, mark: int) -> None:
-        """Remove the bindings that were made since the mark."""
+        """Remove the bindings that were made after the checkpoint ``mark``."""
         while len(self._before) > mark:
             name, before = self._before.pop()
             if before is None:

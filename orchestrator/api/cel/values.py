@@ -52,7 +52,7 @@ def spend_text(length: int) -> None:
 
 
 def start_spending() -> None:
-    """Called at the start of an evaluation."""
+    """Resets the counter that ``MAX_STEPS`` limits. Called at the start of an evaluation."""
     _steps[0] = 0
 
 
@@ -92,7 +92,7 @@ class Duration(msgspec.Struct, frozen=True, order=True):
 
 
 class Optional(msgspec.Struct, frozen=True, eq=False):
-    """A value, or ``NOTHING``."""
+    """A CEL optional. The empty optional is ``NOTHING``."""
 
     value: Any
 
@@ -111,7 +111,7 @@ class AssociativeList(list[Any]):
         self.keys = keys
 
     def key(self, item: Any) -> Any:
-        """What identifies an item."""
+        """The identity of a list item: its key fields in a list of type ``map``, otherwise the whole item."""
         if not self.keys:
             return hashable(item)
         return tuple(hashable(item.get(key)) for key in self.keys) if isinstance(item, dict) else hashable(item)
@@ -204,7 +204,7 @@ TYPES: dict[type, Type] = {
     IPv4Interface: CIDR,
     IPv6Interface: CIDR,
 }
-"""The types of values. Libraries add theirs."""
+"""The CEL type of each Python class of values. Libraries add their own classes."""
 
 
 def runtime_type(value: Any) -> Type:

@@ -41,7 +41,7 @@ _NEGATIVE = "must be greater than or equal to 0"
 
 
 class _Pod(NamedTuple):
-    """What the containers of a pod refer to."""
+    """The parts of a pod that the validation of its containers needs."""
 
     spec: Object
     volumes: dict[str, Object]

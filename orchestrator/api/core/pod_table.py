@@ -31,7 +31,7 @@ POD_COLUMNS = (
 
 
 class _Tally(msgspec.Struct):
-    """Counts over the containers of a pod."""
+    """The status text and the container counts for a pod's table row."""
 
     reason: str
     ready: int = 0

@@ -50,7 +50,7 @@ def default_limit_range(obj: Object) -> None:
 
 
 def _default_container_limit(limit: Object) -> None:
-    """A missing default is the maximum. A missing default request is the default or else the minimum."""
+    """Completes a LimitRange item: ``default`` from ``max``, and ``defaultRequest`` from ``default`` or ``min``."""
     default = {**(limit.get("max") or {}), **(limit.get("default") or {})}
     request = {**(limit.get("min") or {}), **default, **(limit.get("defaultRequest") or {})}
     if default:

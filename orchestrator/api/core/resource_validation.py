@@ -22,7 +22,7 @@ from orchestrator.apimachinery.names import dns_label
 from orchestrator.apimachinery.quantity import REMEMBERED, QuantityError, compare
 
 _PLAIN = frozenset(("cpu", "memory", "ephemeral-storage"))
-"""Names that need no check."""
+"""Standard resource names, which are valid without further checks."""
 _RESIZABLE = ("cpu", "memory")
 _RESIZE = ("NotRequired", "RestartContainer")
 

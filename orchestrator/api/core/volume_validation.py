@@ -24,7 +24,7 @@ MAX_MODE = 0o777
 _MODE_TEXT = "must be a number between 0 and 0777 (octal), both inclusive"
 _PLAIN = ("emptyDir", "projected")
 FILE_FIELDS = ("metadata.annotations", "metadata.labels", "metadata.name", "metadata.namespace", "metadata.uid")
-"""Fields of the pod that a file of the downward API can have."""
+"""The pod fields that a file in a downward API volume can expose."""
 MAX_DRIVER = 63
 _PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 SOURCES = (

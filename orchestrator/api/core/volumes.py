@@ -64,9 +64,9 @@ def _normalize_data_source(spec: Object) -> None:
         if spec.get(key) == {}:
             del spec[key]
     if (spec.get("dataSourceRef") or {}).get("namespace"):
-        del spec["dataSourceRef"]  # behind a feature gate
+        del spec["dataSourceRef"]  # references to other namespaces are behind a feature gate
     if "dataSourceRef" not in spec and "dataSource" in spec and not _is_volume(spec["dataSource"]):
-        del spec["dataSource"]  # Only ``dataSourceRef`` takes other kinds.
+        del spec["dataSource"]  # ``dataSource`` may name only a claim or a VolumeSnapshot.
     source, reference = spec.get("dataSource"), spec.get("dataSourceRef")
     if source and not reference:
         spec["dataSourceRef"] = dict(source)
@@ -109,7 +109,7 @@ def _check_claim_update(new: Object, old: Object) -> list[FieldError]:
 def _complete_phase(obj: Object) -> None:
     status = obj.setdefault("status", {})
     setdefault(status, "phase", "Pending")
-    status.pop("healthStatus", None)  # behind a feature gate
+    status.pop("healthStatus", None)  # this field is behind a feature gate
     fill_status("v1", obj.get("kind") or "PersistentVolumeClaim", status)
 
 
@@ -133,7 +133,7 @@ def _check_claim_status(new: Object, old: Object) -> list[FieldError]:
 
 
 def _set(fields: Object) -> Object:
-    """The fields with a value."""
+    """A copy of ``fields`` without the empty values."""
     return {key: value for key, value in fields.items() if value}
 
 
@@ -220,7 +220,7 @@ def _check_volume_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def modes_text(modes: list[str] | None) -> str:
-    """Short names in a fixed order, such as ``RWO,ROX``."""
+    """The abbreviated access modes in a fixed order, such as ``RWO,ROX``."""
     return ",".join(short for mode, short in _MODE_NAMES.items() if mode in (modes or ()))
 
 

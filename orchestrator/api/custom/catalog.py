@@ -56,7 +56,7 @@ class Catalog:
         self._schema = schema
         self.generation = generation
         self._first = generation
-        """The generation from which on ``_changes`` is complete."""
+        """The earliest generation since which ``_changes`` has recorded every change."""
         self._changes: dict[str, int] = {}
         """The generation of the last change of each definition, removed ones included."""
         self._definitions: dict[str, tuple[Object, list[CustomResource]]] = {}

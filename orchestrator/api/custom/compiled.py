@@ -53,7 +53,7 @@ def _packed_version(version: Object) -> Object:
 
 
 def schema_of(version: Object) -> Object:
-    """The schema of a version, packed or not."""
+    """The OpenAPI schema of a definition's version, decoded if it is held as bytes."""
     given: Any = (version.get("schema") or {}).get("openAPIV3Schema")
     schema: Object = _decode(given) if isinstance(given, bytes) else given or ANY
     return schema

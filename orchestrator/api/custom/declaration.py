@@ -191,7 +191,7 @@ def _below(schema: Object, steps: list[str]) -> tuple[Object, str]:
 
 
 class Approval(NamedTuple):
-    """What the annotation of a definition in a group of Kubernetes' community says."""
+    """The approval state of a definition in a Kubernetes community group, read from its approval annotation."""
 
     given: bool
     reason: str

@@ -168,7 +168,7 @@ def _scale_paths(scale: Object | None) -> ScalePaths | None:
 
 
 def _deprecation(spec: Object, version: Object) -> str:
-    """The warning of the definition, or one that names the newest version to use instead."""
+    """The warning for a deprecated version: its ``deprecationWarning``, or a default that names a newer version."""
     if not version.get("deprecated"):
         return ""
     if version.get("deprecationWarning") is not None:

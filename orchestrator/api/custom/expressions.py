@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 MAX_FAULTS = 1000
 """The maximum number of errors that are reported for one object."""
 BUDGET = 10_000_000
-"""What all rules may cost for one object."""
+"""The total CEL cost that all validation rules may have for one object."""
 SLICE = 50_000
 """The CEL cost that one slice of ``Slices`` may spend (a few milliseconds) before other requests are served."""
 MAX_MESSAGE_BYTES = 5 * 1024
@@ -119,7 +119,10 @@ class _Run:
         """Cached results of equality comparisons, keyed by the ``id`` of both values."""
 
     def faults(self) -> list[FieldError]:
-        """When it is called again after ``Unfinished``, it skips the rules that are already evaluated."""
+        """Evaluates the rules and returns their errors.
+
+        A call after ``Unfinished`` skips the rules already evaluated.
+        """
         rules, new, old = self._start
         self._at, self._pause = 0, self._left - self._slice
         try:

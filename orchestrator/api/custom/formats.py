@@ -69,7 +69,7 @@ def _is_host(text: str) -> bool:
 
 
 def _class_of(char: str) -> str:
-    """``a`` for letters of any script, ``0`` for digits and symbols."""
+    """Maps a letter of any script to ``a``, and a digit or symbol to ``0``. Other characters stay unchanged."""
     category = unicodedata.category(char)[0]
     if category == "L":
         return "a"
@@ -108,7 +108,7 @@ def _is_network(text: str) -> bool:
 
 
 def _is_mac(text: str) -> bool:
-    """An address of 6, 8 or 20 bytes."""
+    """Whether the text is a MAC address of 6, 8 or 20 bytes."""
     return _MAC.fullmatch(text) is not None and sum(char not in ":-." for char in text) in (12, 16, 40)
 
 

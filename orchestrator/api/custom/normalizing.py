@@ -51,7 +51,7 @@ def _normalizer(schema: Object, defaults: bool, *, kept: bool) -> Normalize | No
 
 
 def _has_default(schema: Object) -> bool:
-    """Whether a null gets the default."""
+    """Whether a null value is replaced by the schema's default."""
     return "default" in schema and not schema.get("nullable")
 
 

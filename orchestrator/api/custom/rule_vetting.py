@@ -27,7 +27,7 @@ REASONS = ("FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "F
 
 
 class _Context(NamedTuple):
-    """What surrounds a schema."""
+    """The constraints that the enclosing lists and maps put on a nested schema."""
 
     most: int | None = 1
     """How many values of the schema an object can have at most; None if nothing limits them."""

@@ -60,7 +60,7 @@ def rule_selects(rule: Object, device: DeviceId) -> bool:
 
 
 def quota_usage(spec: Object) -> Counter[str]:
-    """The most devices that a claim can get, by quota name."""
+    """The most devices that a claim can get of each DeviceClass, by the resource name in a ResourceQuota."""
     usage: Counter[str] = Counter()
     for request in (spec.get("devices") or {}).get("requests") or ():
         most: Counter[str] = Counter()

@@ -186,7 +186,7 @@ def _counters(key: str, each: Object, path: Path) -> list[FieldError]:
 
 
 def _binding(device: Object, path: Path) -> Iterator[FieldError]:
-    """The errors in the conditions that a pod waits for."""
+    """The errors in a device's ``bindingConditions`` and ``bindingFailureConditions``."""
     ready, failed = (device.get(key) or [] for key in ("bindingConditions", "bindingFailureConditions"))
     for key, texts in (("bindingConditions", ready), ("bindingFailureConditions", failed)):
         place = path.child(key)

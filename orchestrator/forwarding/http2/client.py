@@ -54,7 +54,7 @@ class ClientConnection(Connection):
     def __init__(self, keep_seconds: float) -> None:
         super().__init__()
         self.ready: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        """Done when the server has shown that it speaks HTTP/2."""
+        """A future that completes when the server has shown that it speaks HTTP/2."""
         self._keep_seconds = keep_seconds
         self._closing: asyncio.TimerHandle | None = None
         self._answers: dict[int, asyncio.Future[Headers]] = {}

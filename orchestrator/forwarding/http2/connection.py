@@ -28,7 +28,7 @@ from orchestrator.forwarding.http2.body import Body
 from orchestrator.forwarding.http2.errors import StreamClosed
 
 STREAM_WINDOW = 256 * 1024
-"""Bytes that a peer may send in one stream before they are read."""
+"""The most unread bytes that a peer may send in one stream (its flow control window)."""
 CONNECTION_WINDOW = 1024 * 1024
 MAX_UNREAD = 8 * 1024 * 1024
 """The peer has to wait once all streams together have this many unread bytes. Below this limit, a slow stream does not
@@ -208,7 +208,7 @@ class Connection(asyncio.Protocol):
             stream.wake()
 
     def flush_soon(self, size: int) -> None:
-        """Send the frames of this turn of the event loop together; large ones at once."""
+        """Write pending frames together in the next event loop iteration, or at once if they reach ``FLUSH_BYTES``."""
         self._unflushed += size
         if self._unflushed >= FLUSH_BYTES:
             self.flush()
@@ -251,7 +251,7 @@ class Connection(asyncio.Protocol):
             owed, self._owed = self._owed, 0
             self.widen(owed)
 
-    # What the peer sends
+    # Handling of incoming frames
 
     def data_received(self, data: bytes) -> None:
         try:

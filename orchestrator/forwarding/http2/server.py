@@ -148,7 +148,7 @@ class ServerConnection(Connection):
             self.close_if_over()
 
     def _send_goaway(self, last: int) -> None:
-        """Write the frame without h2, which would end the open streams."""
+        """Write a GOAWAY frame directly, because sending it through h2 would end the open streams."""
         self.flush()
         if not self.transport.is_closing():
             self.transport.write(GoAwayFrame(0, last_stream_id=last).serialize())
@@ -193,7 +193,7 @@ class ServerConnection(Connection):
 
     def _request(self, stream: Stream, message: RawRequestMessage, has_body: bool) -> web.BaseRequest:
         exchange = Exchange(stream, self.transport)
-        # Stand-ins for classes of aiohttp, with the attributes that aiohttp uses.
+        # The casts are safe: these objects have the attributes that aiohttp uses of its own classes.
         body, protocol = cast(Any, stream.body if has_body else EMPTY_PAYLOAD), cast(Any, exchange)
         task = cast("asyncio.Task[None]", asyncio.current_task())
         return web.BaseRequest(message, body, protocol, Writer(exchange), task, asyncio.get_running_loop())

@@ -29,7 +29,7 @@ class Bridges:
         self._interfaces: set[str] = set()
 
     def expose(self, pods: Iterable[str]) -> list[str]:
-        """Make the traffic of these addresses visible. Returns those to which no interface of this machine leads.
+        """Make these pods' bridged traffic pass the rules. Returns the addresses that no local interface leads to.
 
         Raises ``RulesError`` if the kernel does not allow it.
         """
@@ -60,7 +60,7 @@ def _expose(bridge: str) -> None:
 
 
 def _load_module() -> None:
-    """Load the module and turn off what it does by default for every bridge of the machine."""
+    """Load ``br_netfilter``, and turn off its default of filtering the traffic of every bridge on the machine."""
     try:
         subprocess.run(MODULE, capture_output=True, check=True, timeout=MODULE_SECONDS)
         for call in CALLS:

@@ -44,7 +44,7 @@ async def _run(commands: str) -> None:
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.DEVNULL,
             stderr=asyncio.subprocess.PIPE,
-            close_fds=False,  # exec closes them anyway; closing them one by one stalls a daemon with many sockets
+            close_fds=False,  # exec closes the descriptors anyway; closing each stalls a daemon with many sockets
         )
     except OSError as error:
         raise RulesError(f"{PROGRAM}: {error.strerror}") from error

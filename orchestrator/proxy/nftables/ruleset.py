@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 MAX_ELEMENTS = 1000
-"""Elements in one command. Longer lines make ``nft`` slow."""
+"""The most set or map elements in one command. Longer lines make ``nft`` slow."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -14,7 +14,7 @@ class Lookup:
     """A set or a map. In a set all values are ""."""
 
     type: str
-    """Such as ``ipv4_addr``, or ``ipv4_addr : verdict`` for a map."""
+    """The nftables type of the elements, such as ``ipv4_addr``, or ``ipv4_addr : verdict`` for a map."""
     elements: Mapping[str, str] = field(default_factory=dict)
 
     @property

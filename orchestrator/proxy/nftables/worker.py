@@ -28,7 +28,7 @@ def open_library() -> ctypes.CDLL:
 
 
 def execute(library: ctypes.CDLL, commands: bytes) -> bytes:
-    """One transaction. Returns the first line of the error."""
+    """Execute the commands as one transaction. Returns the first line of the error; empty on success."""
     context = library.nft_ctx_new(0)
     try:
         library.nft_ctx_buffer_error(context)

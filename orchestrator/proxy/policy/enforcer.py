@@ -24,10 +24,10 @@ if TYPE_CHECKING:
     from orchestrator.proxy.policy.pod import Pod
 
 GATHER_SECONDS = 0.01
-"""Changes within this time are applied together."""
+"""The delay before the rules are updated, so that changes in quick succession are applied together."""
 RETRY_SECONDS = 5.0
 STARTING_SECONDS = 5.0
-"""How long a starting pod may be unknown to the cache, which may be behind the kubelet's."""
+"""How long a starting pod is remembered while it is missing from the pod cache, which can lag behind the kubelet."""
 CHANGED = ("changed",)
 """The single work queue key for all changes, because each change may affect every rule."""
 

@@ -29,7 +29,7 @@ def split(ports: Iterable[Object]) -> tuple[str, list[tuple[str, str]]]:
 
 
 def merged(ranges: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
-    """The same numbers as ranges that do not overlap, which is what a set of nftables requires."""
+    """Merge overlapping and adjacent port ranges, because an nftables set allows no overlaps."""
     made: list[tuple[int, int]] = []
     for first, last in sorted(ranges):
         if made and first <= made[-1][1] + 1:

@@ -123,7 +123,7 @@ class _Compilation:
                 yield version, f"{KEYWORDS[version]} {side} @{name}"
 
     def _ports(self, version: int, wanted: Iterable[Any]) -> Iterator[str]:
-        """The matches for the ports; "" for all. ``version`` 0: of both IP versions."""
+        """The nftables matches for a policy rule's ports; "" matches all. ``version`` is the IP version, 0 for both."""
         if not wanted:
             yield ""
             return

@@ -23,7 +23,7 @@ class Overload(msgspec.Struct, frozen=True, eq=False):
     result: Type
     work: Callable[..., Any]
     generic: bool
-    """Whether the types have parameters."""
+    """Whether the overload's signature has type parameters."""
 
 
 def function(name: str, id: str, signature: str, work: Callable[..., Any], *, member: bool = False) -> Overload:

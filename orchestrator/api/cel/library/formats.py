@@ -25,7 +25,7 @@ class Format(msgspec.Struct, frozen=True, eq=False):
     name: str
     faults: Check
     pattern_length: int
-    """The length of an equivalent regular expression. The cost of a validation is computed from this length."""
+    """The length of a regular expression equivalent to this format, from which a validation's cost is computed."""
 
 
 TYPES[Format] = FORMAT
@@ -89,7 +89,7 @@ def _named(name: str) -> Optional:
 
 
 def _validate(format: Format, text: str) -> Optional:
-    """The faults of the text, if there are any."""
+    """An optional with the reasons why ``text`` does not have the format; an empty optional if it is valid."""
     found = format.faults(text)
     return Optional(found) if found else NOTHING
 

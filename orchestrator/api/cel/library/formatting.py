@@ -46,7 +46,7 @@ _WHAT = {
 
 
 def clauses(text: str) -> list[tuple[str, str]]:
-    """The precisions and letters of the clauses. Raises EvaluationError for a letter that does not exist."""
+    """The precision and letter of each ``%`` clause in a format string. Raises EvaluationError for an invalid one."""
     found = []
     for clause in _CLAUSE.finditer(text):
         if clause[1]:

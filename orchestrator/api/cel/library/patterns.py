@@ -36,7 +36,7 @@ def compiled(pattern: str) -> Any:
         raise EvaluationError("error parsing regexp: invalid escape sequence: `\\C`")
     try:
         import re2
-    except ImportError:  # there are no wheels for this platform
+    except ImportError:  # RE2 has no wheels for this platform
         return _python(pattern)
     options = re2.Options()
     options.log_errors = False
@@ -59,12 +59,12 @@ def matcher(pattern: str) -> Callable[[str], bool]:
         return lambda text: search(text) is not None
     options = re2.Options()
     options.log_errors = False
-    # A set does not compute match positions, which take most of the time of ``search``.
+    # An ``re2.Set`` does not compute match positions, which take most of the time of ``search``.
     alone = re2.Set.SearchSet(options)
     alone.Add(pattern)
     alone.Compile()
     find = alone.Match
-    return lambda text: find(text) is not None or search(text) is not None  # a set can run out of memory
+    return lambda text: find(text) is not None or search(text) is not None  # ``re2.Set`` can run out of memory
 
 
 def _python(pattern: str) -> Any:

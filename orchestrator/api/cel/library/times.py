@@ -86,7 +86,7 @@ def duration_text(duration: Duration) -> str:
 
 @lru_cache(256)
 def _zone(name: str) -> tzinfo:
-    """``+02:00``, ``UTC`` or ``Europe/Paris``."""
+    """The time zone for a name such as ``+02:00``, ``UTC`` or ``Europe/Paris``."""
     if ":" in name:
         hours, _, minutes = name.lstrip("+-").partition(":")
         if hours.isdecimal() and minutes.isdecimal() and int(hours) < 24 and int(minutes) < 60:

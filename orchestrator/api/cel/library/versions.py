@@ -23,7 +23,7 @@ _version = re.compile(
 class Version(msgspec.Struct, frozen=True):
     numbers: tuple[int, int, int]
     before: tuple[tuple[int, int, str], ...]
-    """The parts of the pre-release. Numbers are less than words."""
+    """The pre-release identifiers as sort keys. Numeric identifiers sort before alphanumeric ones."""
 
     def __lt__(self, other: Version) -> bool:
         return (self.numbers, not self.before, self.before) < (other.numbers, not other.before, other.before)
