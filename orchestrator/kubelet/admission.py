@@ -49,7 +49,7 @@ def host_ports(pod: Pod) -> list[HostPort]:
 
 
 def refuse(record: Record, others: Mapping[str, Record], unsafe_sysctls: tuple[str, ...] = ()) -> Verdict | None:
-    """The verdict on a pod that cannot run here. None if it can, has ended or is being deleted."""
+    """Why the node rejects a pod. None if the pod may run here, has ended or is being deleted."""
     pod = record.pod()
     system = pod.spec.os
     if system is not None and system.get("name") != OPERATING_SYSTEM and not pod.deleting and not is_terminal(pod):

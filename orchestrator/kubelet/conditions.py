@@ -64,7 +64,7 @@ def _condition(kind: str, finding: Finding, before: Object | None, moment: str, 
         condition["reason"] = reason
     if message:
         condition["message"] = message
-    # The API server would add this key last. The same order makes the stored bytes equal the written ones.
+    # The API server would add ``lastProbeTime`` last. The same key order makes stored and written bytes equal.
     condition["lastProbeTime"] = None
     return condition
 

@@ -13,7 +13,7 @@ from orchestrator.kubelet.runtime.runtime import Container as Seen
 from orchestrator.kubelet.runtime.runtime import State
 
 LOST = 137
-"""The exit code of a container whose end nobody saw."""
+"""The exit code that is reported for a container whose exit was not observed."""
 ERROR_SHOWN_SECONDS = 2.0
 """A failed pull shows ErrImagePull for this long, then ImagePullBackOff."""
 

@@ -44,12 +44,12 @@ async def connect(ip: str, port: int, pid: int | None) -> Connection:
                 try:
                     return await _connect_inside(family, address, port, pid)
                 except OSError:
-                    continue  # Nothing listens there, or only root may enter the network.
+                    continue  # Nothing listens on this address, or only root may enter the pod's network namespace.
         return await asyncio.open_connection(ip, port)
 
 
 async def _connect_inside(family: socket.AddressFamily, address: str, port: int, pid: int) -> Connection:
-    # A socket stays in the network in which it was created. The thread that entered it ends at once.
+    # A socket stays in the network namespace where it was created, so a short-lived thread enters the pod's.
     with ThreadPoolExecutor(1, thread_name_prefix="pod network") as thread:
         made = await asyncio.get_running_loop().run_in_executor(thread, _socket_inside, family, pid)
     try:

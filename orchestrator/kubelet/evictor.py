@@ -112,7 +112,7 @@ class Evictor:
         return {pod.uid: sum(one.details.processes if one.details else 1 for one in pod.containers) for pod in figures}
 
     async def _disk(self, records: Iterable[Record]) -> dict[str, int]:
-        """What pods have written to their containers and to volumes that end with them."""
+        """The bytes that each pod has written to its containers and to the volumes that are deleted with it."""
         found = {}
         for record in records:
             used = await self._materials.local_bytes(record.uid) if isinstance(self._materials, Claims) else 0

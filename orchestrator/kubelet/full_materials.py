@@ -199,7 +199,7 @@ class FullMaterials:
         namespace = pod.metadata.namespace
         found = await self._sources.configuration(namespace, referenced(container))
         services: list[Object] = []
-        if CONFIG_HASH in (pod.metadata.annotations or ()):  # A static pod starts without the API server too.
+        if CONFIG_HASH in (pod.metadata.annotations or ()):  # A static pod must start even without an API server.
             with suppress(RuntimeFailure, TimeoutError):
                 services = await asyncio.wait_for(self._services(namespace, spec), SERVICES_SECONDS)
         else:

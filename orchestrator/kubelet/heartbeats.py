@@ -43,7 +43,7 @@ class Heartbeats:
         held.kubelets[kubelet] = None
 
     def leave(self, kubelet: Ref[Any]) -> None:
-        """Stop its heartbeats. Does nothing for a kubelet that has none."""
+        """Stop sending heartbeats to ``kubelet``. Does nothing for a kubelet that has none."""
         for number, slot in list(self._slots.items()):
             slot.kubelets.pop(kubelet, None)
             if not slot.kubelets:

@@ -16,10 +16,10 @@ from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.sessions import SessionActor
 
 PENDING_FRAMES = 16
-"""Pieces of an archive that may wait for the runtime."""
+"""The most chunks of an image archive that are queued for the runtime."""
 
 Loaded = Callable[[list[str]], None]
-"""Gets the names of the images in an archive."""
+"""A callback that receives the names of the images in an archive."""
 
 
 @runtime_checkable

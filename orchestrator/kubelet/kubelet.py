@@ -88,7 +88,7 @@ class ClockSetBack(Exception):
 
 
 class PodWorkers(NamedTuple):
-    """The parts that only a node with pods needs."""
+    """The parts of a kubelet that are needed only once its node has pods."""
 
     driver: Driver
     writer: StatusWriter

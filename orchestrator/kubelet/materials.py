@@ -59,7 +59,7 @@ class Claims(Protocol):
         """The usage of the pod's mounted PersistentVolumeClaims."""
 
     async def local_bytes(self, pod_uid: str) -> int:
-        """The disk space of the volumes that end with a pod."""
+        """The bytes on disk of the volumes that are deleted with the pod."""
 
     async def open(self) -> None:
         """Begin to look for volume drivers. The kubelet calls this when it starts."""

@@ -15,10 +15,10 @@ from orchestrator.kubelet.prober import Answer
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 
 MAX_PROBES = 64
-"""Probes that run at once on one node. Others wait, which does not count towards their timeout."""
+"""The most probes that run at once on one node. Others wait, which does not count towards their timeout."""
 MAX_COMMAND_STARTS = 4
-"""Exec probes that start at once. A start takes a container runtime some 50 ms of CPU time, so in a crowd, as after a
-restart of the kubelet, all would time out."""
+"""The most exec probes that start at once. A start costs the runtime some 50 ms of CPU time, so in a burst, as after
+a restart of the kubelet, all would time out."""
 COMMAND_START_SECONDS = 0.5
 """After this time a command counts as started, so that slow commands do not hold up the others."""
 

@@ -23,9 +23,9 @@ HEARTBEAT_SLOTS = 10
 """Slots of the heartbeat interval, one second apart by wall clock. The heartbeats of a slot arrive together and share a
 commit. A node keeps its slot, so it still renews its lease every ten seconds."""
 SLOT_NODES = 10
-"""Nodes per slot. A cluster with fewer than twice as many uses a single slot."""
+"""The number of nodes per heartbeat slot. A cluster with fewer than twice as many uses a single slot."""
 STATUS_HEARTBEATS = 30
-"""Heartbeats between two writes of an unchanged node status: five minutes."""
+"""The number of heartbeats between two writes of an unchanged node status: five minutes."""
 SHUTTING_DOWN = "node is shutting down"
 
 
@@ -41,11 +41,11 @@ class NodeConfig(msgspec.Struct, frozen=True):
     taints: tuple[Object, ...] = ()
     settings: NodeSettings = USUAL
     capacity: dict[str, str] = {}
-    """Extended resources by name."""
+    """The capacity of each extended resource, by name."""
     usable: dict[str, str] = {}
-    """The allocatable amounts of these resources, where they differ from the capacity."""
+    """The allocatable amounts by resource name, where they differ from the capacity."""
     pod_cidr: str = ""
-    """One range, or with a comma one of each IP family."""
+    """The pod address range, or one range of each IP family, separated by a comma."""
     kubelet_port: int = KUBELET_PORT
     register: bool = True
     normal_events: bool = True
@@ -88,7 +88,7 @@ def allocatable(config: NodeConfig, machine: Machine) -> dict[str, str]:
 
 
 def place_of(config: NodeConfig, machine: Machine, pod: Pod, sandbox: Sandbox | None = None) -> Place:
-    """What the downward API says of the node to a pod, and the pod's address."""
+    """The downward API's values for a pod: the node's name, addresses and allocatable amounts, and the pod's IPs."""
     pod_ip, ipv6 = ("", "") if sandbox is None else (sandbox.ip, sandbox.ipv6)
     if pod.spec.host_network:
         pod_ip, ipv6 = config.address, config.ipv6
@@ -260,7 +260,7 @@ def renewal(now: float) -> Object:
 
 
 def heartbeat_slots(nodes: int) -> int:
-    """How many slots to use for ``nodes``."""
+    """The number of heartbeat slots for a cluster with this many nodes."""
     return min(HEARTBEAT_SLOTS, max(1, nodes // SLOT_NODES))
 
 

@@ -82,7 +82,7 @@ def phase_of(pod: Pod, observed: Observed) -> str:
     for container in pod.spec.containers:
         seen = observed.containers.get(container.name)
         if seen is None and pod.known_status(container.name):
-            continue  # It ran before and is started again, such as after a reboot.
+            continue  # The container ran before and is started again, such as after a reboot.
         if seen is None or (seen.state is State.CREATED and seen.attempt == 0):
             return "Pending"
     return "Running"

@@ -15,7 +15,7 @@ from orchestrator.apimachinery.encoded import Object, decode_part
 from orchestrator.apimachinery.timestamps import parse_time
 
 MAX_SPECS = 2048
-"""Decoded specs in the cache. Pods with equal bytes, such as replicas, share one."""
+"""The most decoded pod specs that are cached. Pods with equal bytes, such as replicas, share one."""
 CONFIG_HASH, CONFIG_MIRROR, CONFIG_SEEN, CONFIG_SOURCE = (
     f"kubernetes.io/config.{name}" for name in ("hash", "mirror", "seen", "source")
 )
@@ -23,7 +23,7 @@ CONFIG_HASH, CONFIG_MIRROR, CONFIG_SEEN, CONFIG_SOURCE = (
 
 
 class View(msgspec.Struct, frozen=True, rename="camel", gc=False):
-    """The base of all parts: camel case names, and unknown fields are skipped."""
+    """The base class of the structs in this module: field names are in camel case, and unknown fields are skipped."""
 
 
 class HttpGet(View, frozen=True):

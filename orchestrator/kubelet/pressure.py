@@ -104,7 +104,7 @@ def eviction(shortage: Shortage, chosen: Candidate) -> Verdict:
 
 
 def rejection(record: Record, conditions: Collection[str]) -> Verdict | None:
-    """The verdict on a new pod while the Node has these conditions. Low memory keeps only BestEffort pods away."""
+    """Why these pressure conditions reject a new pod; None if they do not. Low memory rejects only BestEffort pods."""
     if is_critical(record):
         return None
     if set(conditions) == {MEMORY_PRESSURE} and (qos_class(record.pod()) != "BestEffort" or _tolerates(record)):

@@ -133,7 +133,7 @@ def answered(
 
 
 def _following(probe: Probe, now: float, until: float = 0.0) -> float:
-    """The next time of a probe: whole periods later, not before ``until``, rounded up to the grid of all pods."""
+    """The next time of a probe: whole periods later, not before ``until``, rounded up to a quarter of a second."""
     period = max(probe.period_seconds, 1)
     periods = max(ceil((min(until, now + MAX_SILENCE_SECONDS) - now) / period), 1)
     return ceil((now + periods * period) * GRID_PER_SECOND) / GRID_PER_SECOND
@@ -150,7 +150,7 @@ def _verdict(probing: Probing, kind: Kind, *, success: bool) -> Probing:
 
 
 def running_now(probing: Probing, kinds: list[Due], now: float) -> Probing:
-    """The state while these probes run: none is due again before its period has passed."""
+    """``probing`` with the next time of each probe in ``kinds`` one period later, for the time that they run."""
     following = {one.kind: _following(one.probe, now) for one in kinds}
     rounds = [Round(one.kind, following.get(one.kind, one.next_at), one.run, one.succeeding) for one in probing.rounds]
     return msgspec.structs.replace(probing, rounds=tuple(rounds))

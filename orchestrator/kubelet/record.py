@@ -103,7 +103,7 @@ class Record:
     def take(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> bool:
         """Store a new revision of the object. Returns True if the change may need work."""
         if revision <= self.revision:
-            # the event of our own write: its bytes are shared with the other caches of the process
+            # For the watch event of our own write, take its bytes: other caches of the process share them.
             if revision == self.revision:
                 self.metadata, self.status, self.rest = metadata, status, rest
             return False
@@ -124,7 +124,7 @@ class Record:
         self._pod = None
 
     def update_to(self, status: Object) -> StatusUpdate | None:
-        """What to write so that the pod has this status; None when it says nothing new."""
+        """The update that gives the pod this status; None if it would change nothing."""
         held = self.pod().status
         result = held | status
         absent = held.keys() - status.keys()

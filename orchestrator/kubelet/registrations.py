@@ -13,8 +13,8 @@ from actors import Ref
 from orchestrator.kubelet.messages import Register
 
 MAX_REGISTRATIONS = 128
-"""Kubelets that register at the same time; their writes share a commit. With 5,000 nodes, twice as many cost 0.5 KB of
-heap per node through fragmentation, and half as many make the start 20 % slower."""
+"""The most kubelets that register at once; their writes share a commit. With 5,000 nodes, twice as many cost 0.5 KB
+of heap per node through fragmentation, and half as many make the start 20 % slower."""
 
 
 class Registrations:

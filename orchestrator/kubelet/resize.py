@@ -38,7 +38,7 @@ A container inherits the pod's limits that it does not set. The pod-level resour
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """What a resize condition says."""
+    """The contents of a pod condition about a resize."""
 
     reason: str
     message: str
@@ -65,7 +65,7 @@ class Steps(Protocol):
 
 
 def sizes(spec: Spec) -> Sizes:
-    """What the spec asks for."""
+    """The requests and limits that a pod's spec asks for, by container name."""
     found = {one.name: _plain(one.resources) for one in (*(spec.init_containers or ()), *spec.containers)}
     return found if spec.resources is None else _within(found, _plain(spec.resources))
 
@@ -125,7 +125,7 @@ def is_done(resize: Resize, running: Iterable[str]) -> bool:
 
 
 def plan_resize(container: Container, resize: Resize, now: float, steps: Steps) -> str:
-    """Plan the change of a running container. Returns why it has to be restarted instead, if so."""
+    """Plan the resize of a running container. Returns why it must be restarted instead; "" if it need not."""
     has, may = resize.actuated.get(container.name, NOTHING), resize.allocated.get(container.name, NOTHING)
     if has == may:
         return ""

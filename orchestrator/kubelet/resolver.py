@@ -11,7 +11,7 @@ from orchestrator.kubelet.pod import DnsConfig, Pod
 
 MAX_SERVERS = 3
 MAX_SEARCHES = 32
-"""Resolvers ignore further entries of a resolv.conf."""
+"""The most name servers and search domains in a resolv.conf. Resolvers ignore further entries."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,9 +25,10 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Session
 
 MAX_INPUT_FRAMES = INPUT_CREDIT * 2
-"""Input frames that may wait for the program. A sender with more has exceeded its credit, and the session ends."""
+"""The most input frames that are queued for the program. A sender with more has exceeded its credit, and the session
+ends."""
 MAX_SESSIONS = 256
-"""Sessions that may be open on one node."""
+"""The most sessions that may be open on one node."""
 
 
 class Stream(Protocol):

@@ -35,9 +35,9 @@ class ImagePolicy(msgspec.Struct, frozen=True):
     high_percent: int = 85
     low_percent: int = 80
     min_age_seconds: float = 120.0
-    """Counted from the pull."""
+    """The minimum time from the pull of an image to its deletion."""
     max_age_seconds: float = 0.0
-    """Counted from the last use. 0: images stay while there is room."""
+    """The time since its last use after which an image is deleted. 0: images stay while there is room."""
 
 
 class NodeSettings(msgspec.Struct, frozen=True):
@@ -56,7 +56,7 @@ class NodeSettings(msgspec.Struct, frozen=True):
     pressure_transition_seconds: float = 300.0
     """How long a condition of the Node outlives its cause, so that evicted pods do not come back at once."""
     unsafe_sysctls: tuple[str, ...] = ()
-    """Names, or prefixes that end in ``*``."""
+    """The unsafe sysctls that pods may set: names, or prefixes that end in ``*``."""
     static_pod_path: str = ""
     images: ImagePolicy = ImagePolicy()
     shutdown: tuple[Stage, ...] = ()

@@ -10,7 +10,7 @@ from orchestrator.kubelet.record import Record
 from orchestrator.kubelet.settings import CRITICAL_PRIORITY, Stage
 
 USUAL_STAGES: tuple[Stage, ...] = ((0, 20.0), (CRITICAL_PRIORITY, 10.0))
-"""For a node without settings of its own that is told to shut down."""
+"""The default shutdown stages, for a node that is told to shut down and has none configured."""
 REPORT_SECONDS = 5.0
 """After the last stage, the time to kill what still runs and to write the last statuses."""
 MESSAGE = "Pod was terminated in response to imminent node shutdown."

@@ -21,7 +21,7 @@ RETRY_SECONDS = 0.5
 REFUSED_SECONDS = 5.0
 """The delay before a write that the server refused is tried again."""
 MAX_RECORDS_PER_BATCH = MAX_BATCH_REQUESTS // 2
-"""A pod takes at most two writes: its last status and its deletion."""
+"""The most pods in one batch. Each takes at most two writes: its last status and its deletion."""
 
 log = Log(name="orchestrator.kubelet")
 
@@ -34,7 +34,7 @@ class _Write:
     def __init__(self, record: Record, part: bytes | None) -> None:
         self.record = record
         self.part = part
-        """The status that is written; None is the deletion."""
+        """The status that is written; None if the write deletes the pod."""
         self.revision = record.revision
 
 
@@ -71,7 +71,7 @@ class StatusWriter:
             self._dirty[record.uid] = record
 
     def flush_soon(self) -> None:
-        """Begin to write what is marked, unless that is under way: then it goes with the next batch."""
+        """Begin to write the pending statuses. If a batch is already being written, they go with the next one."""
         if self._dirty and not self._flushing:
             self._flushing = True
             self._spawn(self._flush(), "status writer")

@@ -30,7 +30,8 @@ KUBELET = (
     *("containers.restartPolicy", "containers.restartPolicyRules", "containers.resources.requests"),
     *("containers.securityContext.runAsNonRoot", "resources.requests"),
 )
-"""Fields of the API server, the scheduler and the kubelet. Volume types that the kubelet lacks fail to mount."""
+"""The pod fields that the API server, the scheduler or the kubelet implement, whatever the runtime. Volume types that
+the kubelet lacks fail to mount."""
 
 HARMLESS: Mapping[str, tuple[Any, ...]] = {
     "os.name": ("linux",),

@@ -52,7 +52,7 @@ class Upkeep:
         # The time of the last image garbage collection; None while one is running.
 
     def begin(self) -> None:
-        """Begin a round, unless the last one is still under way."""
+        """Begin a round of the periodic work, unless the last one is still under way."""
         if not self._busy:
             self._busy = True
             self._context.task(self._round(), "upkeep")

@@ -14,7 +14,7 @@ class Claims(Protocol):
 
     @property
     def pods(self) -> object | None:
-        """None if no pod follows Stages."""
+        """None if no KWOK Stage controls pods."""
 
     @property
     def nodes(self) -> set[str]: ...

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from grpclib.client import Channel
 
 REQUEST_SECONDS = 120.0
-"""Time for a mount or unmount, as Kubernetes gives it."""
+"""The timeout of a mount or unmount, the same as in Kubernetes."""
 ANSWER_SECONDS = 10.0
 """The timeout of quick driver calls: registration, capabilities and volume statistics."""
 

@@ -17,7 +17,7 @@ class Mounted(msgspec.Struct, frozen=True):
     attached: bool = False
     """Whether the volume was attached to the node. It must not be detached before it is unmounted."""
     complete: bool = False
-    """Whether the pod can use it."""
+    """Whether the volume is ready for the pod to use."""
 
     def completed(self) -> Mounted:
         return msgspec.structs.replace(self, complete=True)

@@ -47,7 +47,7 @@ OWN_SECONDS = 600.0
 """The time limit for changing the group of all files of a volume."""
 
 BYTES, INODES = 1, 2
-"""Units of a volume's usage."""
+"""The units of a volume's usage, by their numbers in CSI."""
 
 log = Log(name="orchestrator.kubelet")
 
@@ -56,7 +56,7 @@ Key = tuple[str, str]
 
 
 class CsiVolumes:
-    """One per node. ``file`` keeps the ledger."""
+    """The CSI volumes of one node. ``file`` stores the ledger, which records what is mounted for which pod."""
 
     def __init__(
         self, client: Client, node: str, root: KubeletRoot, sources: Sources, clock: Clock, file: Path

@@ -22,7 +22,7 @@ INFO = "csi.storage.k8s.io/"
 
 
 class Wanted(msgspec.Struct, frozen=True):
-    """A CSI volume. Secrets are pairs of a namespace and a name."""
+    """A CSI volume. Its fields refer to Secrets by namespace and name."""
 
     driver: str
     handle: str
@@ -79,7 +79,7 @@ def of_pod(uid: str, volume: Object, namespace: str) -> Wanted:
 
 
 def of_volume(found: Object, *, read_only: bool) -> Wanted:
-    """The volume of a PersistentVolume."""
+    """The CSI volume that a PersistentVolume describes."""
     spec = found["spec"]
     source = spec["csi"]
     return Wanted(
@@ -132,7 +132,7 @@ def pod_info(pod: Pod, *, ephemeral: bool) -> dict[str, str]:
 
 
 def applies_group(wanted: Wanted, policy: str) -> bool:
-    """Whether the kubelet gives the files to the pod's ``fsGroup``, by the driver's ``fsGroupPolicy``."""
+    """Whether the kubelet applies the pod's ``fsGroup`` to the volume's files, by the driver's ``fsGroupPolicy``."""
     if wanted.block or wanted.read_only or policy == "None":
         return False
     one_node = any(mode in ("ReadWriteOnce", "ReadWriteOncePod") for mode in wanted.modes)

@@ -10,7 +10,7 @@ from orchestrator.kubelet.runtime.runtime import Device, Mount
 
 
 class Grant(msgspec.Struct, frozen=True):
-    """The devices of one resource that a container has, and what the plugin wants it to see."""
+    """The devices of one resource that a container has, and the variables, mounts and device files for them."""
 
     devices: tuple[str, ...]
     env: dict[str, str] = {}

@@ -43,7 +43,7 @@ class DevicePlugins:
     def __init__(self, folder: Path, file: Path) -> None:
         self.folder = folder
         self.version = 0
-        """Grows whenever the devices change."""
+        """A counter that increases whenever the devices change."""
         self._file = file
         self._ledger = load(Ledger, file)
         self._devices: dict[str, dict[str, bool]] = {}

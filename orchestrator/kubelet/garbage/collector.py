@@ -20,7 +20,7 @@ from orchestrator.kubelet.runtime.runtime import FindLogins, Logins
 from orchestrator.kubelet.settings import ImagePolicy
 
 RECENT_SECONDS = 30.0
-"""An image that was used this recently stays: its container may be about to be created."""
+"""The time after its last use during which an image is not deleted: its container may be about to be created."""
 
 log = Log(name="orchestrator.kubelet")
 
@@ -53,7 +53,7 @@ class ImageCollector:
         self.disk = disk
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
-        """As the runtime's method, which asks for credentials only before a pull."""
+        """Wraps ``Runtime.ensure_image`` to detect pulls: the runtime asks for credentials only before a pull."""
         before: dict[str, Image] | None = None
 
         async def look_and_find(name: str) -> Logins:
@@ -130,7 +130,7 @@ class ImageCollector:
 
         Drops the entries of images that are gone or that somebody else has tagged.
         """
-        # Copied first: an image that is pulled later may be missing from the listing.
+        # The entries are copied before the listing, which may lack an image that is pulled meanwhile.
         entries = dict(self.pulled.entries)
         store, listed = await self._store.image_store(), await self._listed()
         found = []

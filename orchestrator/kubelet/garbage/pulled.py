@@ -37,7 +37,8 @@ class Pulled(msgspec.Struct):
 
 
 class PulledImages:
-    """All nodes of a process share it, as they share their runtime's images. The file is read when it is needed."""
+    """The record of pulled images, read from ``file`` on first use. All nodes of a process share it, as they share
+    their runtime's images."""
 
     def __init__(self, file: Path) -> None:
         self._file = file

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from http import HTTPStatus
 
 MAX_REQUEST_BYTES = 64 * 1024
-"""Buffer for HTTP requests to a simulated container. Older bytes are discarded."""
+"""The size of the buffer for HTTP requests to a simulated container. Older bytes are discarded."""
 STDOUT = 1
 
 Pages = Mapping[str, tuple[int, str]]

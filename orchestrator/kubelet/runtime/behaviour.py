@@ -22,7 +22,7 @@ Play = Callable[[Stage], Awaitable[int | None]]
 
 
 class Behaviour(msgspec.Struct, frozen=True):
-    """The life of one container."""
+    """How one simulated container behaves, from the pull of its image to its exit."""
 
     pull_error: str = ""
     """If not empty, pulling the image fails with this message."""
@@ -30,7 +30,8 @@ class Behaviour(msgspec.Struct, frozen=True):
     jitter_seconds: float = 0.0
     """The start is delayed further by a random time, uniformly distributed up to this."""
     run_seconds: float | None = None
-    """None: it runs until it is stopped, but an init container exits at once. Infinity: until it is stopped."""
+    """How long the container runs. Infinity: until it is stopped. None: the same, but an init container exits at
+    once."""
     exit_code: int = 0
     stop_seconds: float = 0.0
     """Time from the stop signal to the exit. If it exceeds the grace period, the container is killed."""
@@ -45,7 +46,7 @@ class Behaviour(msgspec.Struct, frozen=True):
     cpu_curve: Curve | None = None
     """Replaces ``cpu_millis`` by a function of the container's age and the wall time, both in seconds."""
     memory_curve: Curve | None = None
-    """Replaces ``memory_bytes`` in the same way."""
+    """Replaces ``memory_bytes`` by a function of the container's age and the wall time, both in seconds."""
     flapping: tuple[float, float] | None = None
     """Readiness alternates: ready for the first number of seconds, not ready for the second."""
     log_lines: tuple[str, ...] = ()

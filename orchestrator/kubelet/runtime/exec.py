@@ -8,7 +8,8 @@ from orchestrator.kubelet.runtime.errors import ExecTimeout
 from orchestrator.kubelet.runtime.runtime import ExecResult, Session
 
 MAX_EXEC_OUTPUT = 64 * 1024
-"""Output kept of a command. The rest is read and discarded, so that the command never blocks."""
+"""The most bytes of a command's output that are kept. The rest is read and discarded, so that the command never
+blocks."""
 
 
 async def result_of(session: Session, command: list[str], seconds: float) -> ExecResult:

@@ -8,13 +8,13 @@ from functools import lru_cache
 from orchestrator.kubelet.runtime.errors import ImageFailure
 
 MAX_NAMES = 1024
-"""Valid names that are remembered."""
+"""The most valid image names that are cached."""
 _LABEL = r"[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?"
 _REGISTRY = rf"(?:{_LABEL}(?:(?:\.{_LABEL})+(?::[0-9]+)?|:[0-9]+)|\[[0-9a-fA-F:]+\](?::[0-9]+)?)"
 _FOLDER = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
 _NAME = rf"(?:{_REGISTRY}/)?{_FOLDER}(?:/{_FOLDER})*(?::\w[\w.-]{{0,127}})?(?:@[a-z0-9+._-]+:[0-9a-fA-F]{{32,}})?"
 MAX_LENGTH = 1024
-"""Far above every valid name; it bounds the time of the match."""
+"""The maximum length of an image name. It is far above that of any valid name, and bounds the regex's run time."""
 
 
 @lru_cache(MAX_NAMES)

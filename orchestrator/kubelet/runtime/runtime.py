@@ -200,7 +200,7 @@ class ContainerConfig(msgspec.Struct, frozen=True):
     cpu_request_millis: int = 0
     memory_bytes: int = 0
     oom_score: int = 0
-    """Higher ones are killed first when the node runs out of memory, up to 1000."""
+    """The ``oom_score_adj``, at most 1000. When memory runs out, containers with higher scores are killed first."""
     user: int | None = None
     non_root: bool = False
     """The container must not run as root: without a ``user``, the user of the image is checked."""
@@ -283,13 +283,13 @@ class Session(Protocol):
     """A program in a container with its streams, for exec and attach."""
 
     async def write(self, data: bytes) -> None:
-        """Write to its standard input. Waits while the program does not read."""
+        """Write to the program's standard input. Waits while the program does not read."""
 
     async def close_input(self) -> None:
-        """Close its standard input."""
+        """Close the program's standard input."""
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Resize its terminal, if it has one."""
+        """Resize the program's terminal, if it has one."""
 
     def output(self) -> AsyncIterator[tuple[int, bytes]]:
         """Yield ``(1, data)`` for stdout and ``(2, data)`` for stderr until the program has closed both."""
@@ -327,7 +327,7 @@ class Resizing(Protocol):
     """A runtime that can change the size of a running container."""
 
     async def resize_container(self, container_id: str, size: ContainerSize) -> None:
-        """Raises ``RuntimeFailure``. Repeating it is not an error."""
+        """Change the CPU and memory of a running container. May be repeated. Raises ``RuntimeFailure``."""
 
     async def resize_pod(self, pod_uid: str, size: ContainerSize) -> None:
         """Change what the containers may use together, as ``Sharing.size`` of the sandbox. Raises ``RuntimeFailure``.
@@ -353,7 +353,7 @@ class Runtime(Protocol):
     starts: asyncio.Semaphore | None
     """Limits how many sandboxes and containers start at once; None means no limit."""
     support: Support
-    """Which fields of a pod spec it supports."""
+    """Which fields of a pod spec the runtime supports."""
     problem: str
     """Why no container can run now; "" if the runtime works. The node is not ready meanwhile."""
 

@@ -50,7 +50,7 @@ class SimulatedWorld:
         self.runtimes: dict[Looking, None] = {}
         """The runtimes of nodes with a running kubelet."""
         self.machine = DEFAULT_MACHINE
-        """The machine of nodes that are created from now on."""
+        """The capacity and software that nodes report if they are created from now on."""
         share = (ADDRESSES + 2) // MEMBERS
         self._addresses = share - 2 if member else ADDRESSES
         self._first_address = FIRST_ADDRESS + member % MEMBERS * share

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from actors import Clock
 
 MAX_LINES = 10_000
-"""Log lines kept per container. The oldest are dropped first."""
+"""The most log lines that are kept per container. The oldest are dropped first."""
 
 
 class ErrorLine(str):

@@ -21,7 +21,7 @@ from orchestrator.kubelet.settings import CRITICAL_PRIORITY
 SUFFIXES = ("", ".yaml", ".yml", ".json", ".manifest")
 """The suffixes of manifest files. Other files, such as the backup ``web.yaml.bak``, are ignored."""
 MAX_FILE_BYTES = 3 * 1024**2
-"""The API server takes no more in one request."""
+"""The maximum size of a manifest file, which equals the API server's limit for one request."""
 UID_DIGITS = 32
 PRIORITIES = {"system-cluster-critical": CRITICAL_PRIORITY, "system-node-critical": CRITICAL_PRIORITY + 1000}
 """The priority classes that are known without an API server."""

@@ -48,12 +48,12 @@ class Mirrors:
         self._shown: set[str] = set()
         """The static pods that were observed in the runtime. The status of the others is unknown."""
         self._held: dict[str, Record] = {}
-        """The mirror pods that the watch has brought."""
+        """The mirror pods that were last seen in the API server."""
         self._dirty: set[str] = set()
         self._refusals: dict[str, str] = {}
         self._writing = False
 
-    # What the node has
+    # Changes of the node's static pods
 
     def expect(self, record: Record) -> None:
         self._static[record.title] = record
@@ -67,7 +67,7 @@ class Mirrors:
         self._shown.discard(record.title)
         self._mark(record.title)
 
-    # What the API server has
+    # Changes of the mirror pods in the API server
 
     def seen(self, mirror: Record) -> None:
         held = self._held.get(mirror.title)
@@ -120,7 +120,7 @@ class Mirrors:
         try:
             await self._reconcile(title)
         except TransportError:
-            return False  # The heartbeat reports that the server is away.
+            return False  # The heartbeat already reports that the API server is unreachable.
         except StatusError as refusal:
             # A conflict is not reported: the next watch event resolves it.
             if refusal.code != 409 and self._refusals.get(title) != refusal.message:
@@ -174,7 +174,7 @@ class Mirrors:
         metadata = replace(static.pod().metadata, generation=held.metadata.generation)
         pod = replace(static.pod(), metadata=metadata, status=held.status)
         status = pod_status(pod, static.observed, self._host, self._clock.time())
-        status["qosClass"] = held.status.get("qosClass") or status["qosClass"]  # Admission may have added requests.
+        status["qosClass"] = held.status.get("qosClass") or status["qosClass"]  # Admission may add resource requests.
         update = mirror.update_to(status)
         if update is None:
             return

@@ -87,7 +87,7 @@ class StaticPods:
         for record in ending:
             metadata = decode_part(record.metadata) | {"deletionTimestamp": rfc3339(now)}
             record.take(encode_part(metadata), record.status, record.rest, record.revision + 1)
-        # A pod would be rejected for a host port that its predecessor of another name still has.
+        # A new pod waits while a terminating static pod holds one of its host ports, or it would be rejected.
         held = {port[:2] for one in self._records.values() if one.pod().deleting for port in host_ports(one.pod())}
         new: list[Record] = []
         for record in (_record(pod, now) for pod in self._wanted.values()):

@@ -33,7 +33,7 @@ RSA_BITS = {"RSA3072": 3072, "RSA4096": 4096}
 CURVES = {"ECDSAP256": "SECP256R1", "ECDSAP384": "SECP384R1", "ECDSAP521": "SECP521R1"}
 
 Place = tuple[str, str, int]
-"""The pod's uid, the volume's name and the position of the source."""
+"""Identifies a certificate: the pod's uid, the projected volume's name and the index in its ``sources``."""
 
 
 class Credential(msgspec.Struct, frozen=True):
@@ -107,7 +107,7 @@ class PodCertificates:
         return Requested(made["metadata"]["name"], key)
 
     async def _wait(self, pod: Pod, place: Place, seconds: float) -> Credential | None:
-        """The credential, or None if it is not issued within this time. A deleted request is made again."""
+        """The credential, or None if it is not issued within ``seconds``. A deleted request is made again."""
         requested = self._requested[place]
         deadline = self._clock.monotonic() + seconds
         while True:

@@ -32,7 +32,7 @@ class ImageVolumes:
         self._turn = asyncio.Lock()
 
     async def prepare(self, link: Path, source: Object, logins: FindLogins) -> None:
-        """Create ``link`` unless it is there. Raises ``RuntimeFailure``."""
+        """Create ``link``, a symbolic link to the unpacked image, unless it exists. Raises ``RuntimeFailure``."""
         if await asyncio.to_thread(link.is_symlink):
             return
         if not isinstance(self._runtime, Unpacking):

@@ -33,7 +33,7 @@ def used_bytes(folder: Path) -> int:
             try:
                 found = os.lstat(os.path.join(path, name))
             except OSError:
-                continue  # It was deleted meanwhile.
+                continue  # The file was deleted meanwhile.
             if found.st_ino not in seen:
                 seen.add(found.st_ino)
                 total += found.st_blocks * BLOCK_BYTES

@@ -48,7 +48,7 @@ def export_of(source: Object, options: tuple[str, ...] = (), *, read_only: bool 
 
 class Run(Protocol):
     async def __call__(self, *command: str, seconds: float) -> tuple[int, str]:
-        """The exit status and the messages of a program; -1 if it takes longer."""
+        """Run a command and return its exit status and output. The status is -1 if it takes longer than ``seconds``."""
 
 
 class NfsVolumes:

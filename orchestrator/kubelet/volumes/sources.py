@@ -146,7 +146,7 @@ class Sources:
         return await self._cached((kind.resource, namespace, name), self._client.get(kind, name, namespace))
 
     async def _cached(self, key: tuple[str, str, str], read: Any) -> Object | None:
-        objects = self._objects  # ``expire`` may replace it during the read.
+        objects = self._objects  # ``expire`` may replace ``self._objects`` during the read.
         held = objects.get(key)
         now = self._clock.monotonic()
         if held is not None and now - held[0] < FRESH_SECONDS:

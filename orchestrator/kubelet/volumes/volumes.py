@@ -151,7 +151,7 @@ class Volumes:
             await asyncio.to_thread(self.mounts.root.share, path)
 
     async def release(self, pod_uid: str) -> None:
-        """Unmount what the pod has used. Its containers have ended; ``find`` mounts it again for new ones."""
+        """Unmount the volumes of a pod whose containers have ended. ``find`` mounts them again for new containers."""
         if self.mounts is not None:
             await self.mounts.release(pod_uid)
 

@@ -30,7 +30,7 @@ def find_socket(endpoint: str = "", environment: Mapping[str, str] | None = None
 
 
 def is_usable(path: Path) -> bool:
-    """Whether it is a socket to which this user may connect."""
+    """Whether ``path`` is a socket to which this user may connect."""
     try:
         return stat.S_ISSOCK(path.stat().st_mode) and os.access(path, os.W_OK)
     except OSError:

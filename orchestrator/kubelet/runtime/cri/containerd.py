@@ -23,7 +23,7 @@ EXIT = "/tasks/exit"
 TASKS = 'topic~="^/tasks/(start|exit)$",namespace==k8s.io'
 CHUNK_BYTES = 1024 * 1024
 SEEN_SECONDS = 10.0
-"""How long CRI may take to notice an image."""
+"""How long CRI may take to notice an image that was imported into containerd."""
 POLL_SECONDS = 0.02
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 REASON = "ImportFailed"
@@ -35,7 +35,7 @@ async def changed_tasks(client: Client) -> AsyncIterator[tuple[str, bool]]:
     async for envelope in client.stream(path, api.Subscribe(filters=[TASKS]), api.Envelope, reason="EventsFailed"):
         event = api.TaskEvent.FromString(envelope.event.value)
         ended = envelope.topic == EXIT
-        # The programs of exec have the same topic and an id of their own.
+        # An exec process also causes an exit event, but its id differs from the container's.
         if not ended or event.id == event.container_id:
             yield event.container_id, ended
 
@@ -80,7 +80,7 @@ async def ensure_sandbox_image(client: Client, name: str) -> bool:
 async def import_image(client: Client, name: str, image: OciImage) -> None:
     """Store an image and wait until CRI knows it. ``name`` is complete, with registry and tag."""
     lease = f"podium-{uuid4().hex}"
-    # Without a lease, containerd may delete the parts before the image refers to them.
+    # Without a lease, containerd may garbage collect the uploaded blobs before the image refers to them.
     metadata = {**PLACE, "containerd-lease": lease}
     labels = {"containerd.io/gc.expire": "2999-01-01T00:00:00Z"}
     await _call(client, "leases.v1.Leases/Create", api.Lease(id=lease, labels=labels), PLACE)

@@ -17,7 +17,7 @@ MAX_MESSAGE_BYTES = 4096
 
 
 def store_socket(root: Path, socket: Path) -> None:
-    """Note the runtime's socket beside the pods, for whoever removes them without a configuration."""
+    """Save the path of the runtime's socket in ``root``, so that the pods can be removed without a configuration."""
     root.mkdir(parents=True, exist_ok=True)
     (root / SOCKET).write_text(str(socket))
 

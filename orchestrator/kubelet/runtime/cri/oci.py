@@ -81,7 +81,8 @@ def _encode(document: dict[str, Any]) -> bytes:
 
 
 def unpacked(file: IO[bytes], scratch: IO[bytes]) -> IO[bytes]:
-    """The file, or its content in ``scratch`` if it is compressed: layers are read in any order."""
+    """``file``, or if it is compressed, its content decompressed into ``scratch``, because layers are read in any
+    order."""
     start = file.read(8)
     file.seek(0)
     opener = next((open_file for magic, open_file in OPENERS.items() if start.startswith(magic)), None)

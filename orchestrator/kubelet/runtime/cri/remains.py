@@ -10,7 +10,7 @@ from orchestrator.kubelet.runtime.cri.client import Client
 from orchestrator.kubelet.runtime.cri.specification import OWNER
 
 MAX_REMOVALS = 8
-"""Pods that are removed at once."""
+"""The most pods that are removed concurrently."""
 REASON = "RemoveFailed"
 
 

@@ -60,7 +60,7 @@ from orchestrator.kubelet.runtime.runtime import (
 )
 
 MAX_STARTS = 8
-"""Sandboxes and containers that are started at once."""
+"""The most sandboxes and containers that are started concurrently."""
 NETWORK_SECONDS = 10.0
 """How long the runtime may take to read a new CNI configuration."""
 POLL_SECONDS = 0.05
@@ -159,7 +159,7 @@ class CriRuntime:
                         self.problem = problem_of(await self._status())
 
     async def _check(self) -> None:
-        """Keep ``problem`` current, and the logs short."""
+        """Update ``problem`` from the runtime's status, and rotate the logs of containers."""
         before = self.problem
         try:
             status = await self._status()

@@ -17,7 +17,7 @@ from orchestrator.kubelet.runtime.runtime import (
 )
 
 OWNER = "podium.dev/owner"
-"""Data directory and node. A kubelet adopts or removes only pods with its own label."""
+"""The label that names a pod's data directory and node. A kubelet adopts or removes only its own pods."""
 POD_UID = "io.kubernetes.pod.uid"
 POD_NAME = "io.kubernetes.pod.name"
 POD_NAMESPACE = "io.kubernetes.pod.namespace"

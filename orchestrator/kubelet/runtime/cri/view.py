@@ -34,14 +34,14 @@ FAILED = "EngineFailed"
 
 
 class View:
-    """``owner`` is the label of the node's pods. Details that no longer change are asked for once."""
+    """``owner`` is the label of the node's pods. Sandbox and container details that no longer change are cached."""
 
     def __init__(self, client: Client, owner: str, root: Path) -> None:
         self._client = client
         self._owner = owner
         self._root = root
         self._addresses: dict[str, tuple[str, str]] = {}
-        """Of each sandbox, the first address and the second one or ""."""
+        """The two IP addresses of each sandbox, by its id. The second is "" if there is only one."""
         self._containers: dict[str, Container] = {}
 
     async def sandboxes(self, uid: str = "") -> list[api.Sandbox]:
@@ -81,7 +81,7 @@ class View:
         ]
 
     def _forget(self, sandboxes: set[str], containers: set[str]) -> None:
-        """Drop the details of what was removed."""
+        """Drop the cached details of all sandboxes and containers except those with these ids."""
         self._addresses = {one: ip for one, ip in self._addresses.items() if one in sandboxes}
         self._containers = {one: seen for one, seen in self._containers.items() if one in containers}
 

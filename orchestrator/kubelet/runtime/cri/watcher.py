@@ -40,7 +40,7 @@ class Watcher:
         self._check = check
         self._interval = CHECK_SECONDS
         self._states: dict[str, tuple[str, int]] = {}
-        """Pod and state by the id of a container or sandbox."""
+        """The pod uid and the last known state of each container and sandbox, by its id."""
         self._tasks = {
             asyncio.create_task(self._listen(), name="cri events"),
             asyncio.create_task(self._compare_always(), name="cri health"),
@@ -79,7 +79,7 @@ class Watcher:
             await self._compare()
 
     async def _settle(self, identifier: str) -> None:
-        """Report an end as soon as CRI shows it."""
+        """Poll a container or sandbox that has exited, and report its pod as soon as CRI shows the exit."""
         pod_uid, _ = self._states[identifier]
         for delay in SETTLE_SECONDS:
             await asyncio.sleep(delay)

@@ -26,7 +26,7 @@ class Address(NamedTuple):
         return Path(self.url.removeprefix(UNIX)) if self.url.startswith(UNIX) else None
 
     def is_usable(self) -> bool:
-        """Whether it is a socket to which this user may connect."""
+        """Whether the address is a Unix socket to which this user may connect."""
         try:
             return (
                 self.socket is not None

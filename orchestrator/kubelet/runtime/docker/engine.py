@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     import aiodocker
 
 MAX_STARTS = 8
-"""Sandboxes and containers that are started at once."""
+"""The most sandboxes and containers that are started concurrently."""
 MAX_NETWORKS = 4
 """The most sandboxes that join the network at once, or leave it before waiting joins get a turn. More are no faster."""
 REQUEST_SECONDS = 120.0
@@ -50,7 +50,7 @@ class Engine:
         timeout = aiohttp.ClientTimeout(total=REQUEST_SECONDS)
         try:
             if self.address.socket is not None:
-                # Sessions and followed logs keep their connections, so a limit would block everything else.
+                # Sessions and followed logs keep their connections, so a connection limit would block other requests.
                 connector = aiohttp.UnixConnector(str(self.address.socket), limit=0)
                 session = aiohttp.ClientSession(connector=connector, timeout=timeout)
                 return aiodocker.Docker("unix://localhost", connector, session, timeout)
@@ -85,7 +85,7 @@ class Engine:
                 try:
                     for name in networks:
                         await docker._query_json(f"networks/{name}/disconnect", "POST", data={"Container": sandbox_id})
-                except aiodocker.DockerError:  # For example, the host's network cannot be left in this way.
+                except aiodocker.DockerError:  # For example, a container cannot disconnect from the host network.
                     await sandbox.delete(force=True, v=True)
                     return
             await sandbox.delete(force=True, v=True)

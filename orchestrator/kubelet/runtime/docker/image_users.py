@@ -40,7 +40,7 @@ class Accounts(NamedTuple):
 
 
 class ImageUsers:
-    """One per engine. What it has read is kept: the content of an image id never changes."""
+    """Reads and caches the users and groups of one engine's images. The content of an image id never changes."""
 
     def __init__(self) -> None:
         self._names: dict[str, str] = {}
@@ -80,7 +80,7 @@ async def _read(docker: aiodocker.Docker, image: str) -> Accounts:
 
 
 async def _lines(container: aiodocker.containers.DockerContainer, path: str) -> tuple[tuple[str, ...], ...]:
-    """The fields of each line; none if the image does not have the file."""
+    """The fields of each line of the file ``path`` in the container; empty if there is no such file."""
     import aiodocker
 
     try:

@@ -65,7 +65,7 @@ class _Log:
             yield entry
 
     async def _tail(self, lines: int) -> list[Entry]:
-        """The entries of the last lines. The engine counts entries, of which a long line has several."""
+        """The log entries of the last ``lines`` lines. The engine counts entries, and a long line has several."""
         asked = lines + 1
         while lines:
             held = [entry async for entry in self._read(str(asked), follow=False)]

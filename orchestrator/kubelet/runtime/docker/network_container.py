@@ -85,7 +85,7 @@ class NetworkContainer:
                 reason = await self._run(docker)
             except RuntimeFailure as failure:
                 reason = failure.message
-            except Exception as failure:  # No supervisor would report it, or start this task again.
+            except Exception as failure:  # No supervisor would report the exception or restart this task.
                 reason = repr(failure)
             finally:
                 await disconnect(docker)

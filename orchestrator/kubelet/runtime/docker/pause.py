@@ -17,12 +17,12 @@ HEADER_BYTES = 64
 PROGRAM_HEADER_BYTES = 56
 
 X86_64 = bytes.fromhex("31c0 50 50 50 6a01 b00d 6a115f 4889e6 31d2 6a08415a 0f05 b822000000 0f05 ebf7")
-"""``rt_sigaction(SIGCHLD, {SIG_IGN}, NULL, 8)`` with the structure on the stack, then ``pause()`` for ever."""
+"""The x86-64 machine code: it calls ``rt_sigaction(SIGCHLD, {SIG_IGN}, NULL, 8)``, then ``pause()`` in a loop."""
 AARCH64 = struct.pack(
     "<17I",
-    *(0xD10083FF, 0xD2800024, 0xA9007FE4, 0xA9017FFF),  # Push the structure: SIG_IGN and three zeros.
-    *(0xD2800220, 0x910003E1, 0xD2800002, 0xD2800103, 0xD28010C8, 0xD4000001),  # rt_sigaction(17, sp, 0, 8)
-    *(0xD2800000, 0xD2800001, 0xD2800002, 0xD2800003, 0xD2800928, 0xD4000001, 0x17FFFFFA),  # ppoll(0, 0, 0, 0)
+    *(0xD10083FF, 0xD2800024, 0xA9007FE4, 0xA9017FFF),  # Push a ``struct sigaction``: SIG_IGN and three zeros.
+    *(0xD2800220, 0x910003E1, 0xD2800002, 0xD2800103, 0xD28010C8, 0xD4000001),  # Call rt_sigaction for SIGCHLD.
+    *(0xD2800000, 0xD2800001, 0xD2800002, 0xD2800003, 0xD2800928, 0xD4000001, 0x17FFFFFA),  # Call ppoll in a loop.
 )
 
 MACHINES = {"amd64": (62, X86_64), "arm64": (183, AARCH64)}

@@ -31,7 +31,7 @@ BOUNDING_SET = ["/bin/sh", "-c", "sed -n 's/^CapBnd:[[:space:]]*//p' /proc/$PPID
 
 
 class Privileges:
-    """What the containers of one engine may get. It is found out when the first one asks for every capability."""
+    """The capabilities that one engine can grant. They are determined when a container first asks for all of them."""
 
     def __init__(self) -> None:
         self._withheld: tuple[str, ...] | None = None

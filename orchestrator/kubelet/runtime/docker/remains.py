@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from aiodocker.containers import DockerContainer
 
 MAX_REMOVALS = 8
-"""Containers that are removed at once. More are no faster."""
+"""The most containers that are removed concurrently. More are no faster."""
 
 
 async def remove_containers(used: Engine, owner: str) -> int:

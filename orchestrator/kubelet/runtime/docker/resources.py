@@ -8,7 +8,7 @@ from orchestrator.kubelet.runtime.runtime import ContainerConfig, ContainerSize
 
 PERIOD_MICROSECONDS = 100_000
 MIN_QUOTA_MICROSECONDS = 1000
-"""The kernel's minimum, which a limit of 10m reaches."""
+"""The smallest CPU quota that the kernel accepts. It corresponds to a CPU limit of 10m."""
 SHARES_PER_CPU = 1024
 MIN_SHARES = 2
 MAX_SHARES = 262_144

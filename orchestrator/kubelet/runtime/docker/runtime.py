@@ -65,13 +65,13 @@ UNCONFINED = "unconfined"
 REOPEN_SECONDS = 1.0
 """Delay before the engine's event stream is opened again after an error."""
 MAX_STATS = 16
-"""Requests for resource usage that run at once. The engine is slow to answer them."""
+"""The most concurrent requests for resource usage. The engine is slow to answer them."""
 MAX_LOOKS = 16
-"""Containers that are inspected at once."""
+"""The most containers that are inspected concurrently."""
 CHECK_SECONDS = 10.0
 """Interval of the engine's health checks."""
 MISSES = 2
-"""Failed health checks in a row after which the engine counts as down."""
+"""The number of consecutive failed health checks after which the engine counts as down."""
 
 log = Log(name="orchestrator.kubelet")
 
@@ -131,7 +131,8 @@ class DockerRuntime:
             self._tasks.append(asyncio.create_task(self._check(), name="docker health"))
 
     async def _check(self) -> None:
-        """Keep ``problem`` current. When the engine is lost, requests that wait for its reply are given up."""
+        """Check the engine's health regularly and update ``problem``. When the engine is lost, requests that wait for
+        its reply are given up."""
         misses = 0
         while True:
             await asyncio.sleep(CHECK_SECONDS)

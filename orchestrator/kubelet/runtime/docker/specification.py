@@ -10,7 +10,7 @@ from orchestrator.kubelet.runtime.pod_group import group_of
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, HostPort, Mount, Processes, SandboxConfig
 
 OWNER = "podium.dev/owner"
-"""Data directory and node. A kubelet adopts or removes only containers with its own label."""
+"""The label that names a container's data directory and node. A kubelet adopts or removes only its own containers."""
 POD_UID = "podium.dev/pod-uid"
 POD_NAME = "podium.dev/pod-name"
 POD_NAMESPACE = "podium.dev/pod-namespace"

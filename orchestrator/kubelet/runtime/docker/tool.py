@@ -27,12 +27,13 @@ SYSTEM = ("/bin", "/lib", "/lib32", "/lib64", "/usr", "/nix", "/gnu")
 TOOL_SECONDS = 60.0
 NOTHING: Mapping[str, Any] = {}
 ALL_PROCESSES: Mapping[str, Any] = {"PidMode": "host"}
-"""For tools that need to see the processes of the machine. Rootless Docker 20.10 cannot start these."""
+"""The ``HostConfig`` for tool containers that must see the machine's processes. Rootless Docker 20.10 cannot start such
+containers."""
 KILL = 'grep -q "$1" "/proc/$2/cgroup" && { kill -s KILL -- "-$2" || kill -s KILL "$2"; }'
 """Kills process $2 and its group if the process is in container $1."""
 KILL_INSIDE = 'kill -s KILL -- "-$1" || kill -s KILL "$1"'
 REGROUP = 'chgrp -hR "$2" "$1" && chmod -R "ug+$3" "$1" && find "$1" -type d -exec chmod ug+x,g+s {} +'
-"""Gives all below $1 to group $2 with the permissions $3, as ``fsGroup`` requires. It follows no links."""
+"""A script that applies ``fsGroup``: it sets group $2 and adds permissions $3 below $1. It follows no links."""
 
 
 async def run_tool(

@@ -19,7 +19,7 @@ class Turns:
 
     @contextlib.asynccontextmanager
     async def take(self, kind: str) -> AsyncIterator[None]:
-        """Wait for a turn of ``kind`` and hold a place in it."""
+        """Wait until an operation of ``kind`` may run, and count it as running until the block ends."""
         await self._enter(kind)
         try:
             yield
@@ -37,7 +37,7 @@ class Turns:
             if place.cancelled():
                 with contextlib.suppress(ValueError):
                     self._waiting[kind].remove(place)
-            else:  # It was admitted and cancelled at the same time.
+            else:  # The operation was admitted and cancelled at the same time.
                 self._running -= 1
             self._admit()
             raise

@@ -7,7 +7,7 @@ import ipaddress
 LOOPBACK = ipaddress.IPv4Network("127.64.0.0/10")
 """Four million addresses that are local on every Linux machine, for pods that share the machine's network."""
 RESERVED = 2
-"""Addresses that pods cannot have: that of the network and the first one, the gateway."""
+"""The number of addresses at the start of a range that pods cannot have: the network address and the gateway."""
 
 
 class Addresses:

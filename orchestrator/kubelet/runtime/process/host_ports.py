@@ -66,7 +66,7 @@ class HostPorts:
         for port in ports:
             if port.protocol == "TCP":
                 await _until_listening(addresses[0], port.container_port)
-            with contextlib.suppress(RuntimeFailure):  # The program itself has the port.
+            with contextlib.suppress(RuntimeFailure):  # The pod's program may itself listen on the host port.
                 await self._open(pod_uid, addresses, port)
 
     def close(self, pod_uid: str) -> None:

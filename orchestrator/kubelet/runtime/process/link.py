@@ -17,7 +17,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 MARSHAL_VERSION = 2
 CALL_SECONDS = 10.0
 MAX_CALLS = 64
-"""Calls that may wait for a reply at the same time."""
+"""The most calls to a shim that may wait for a reply at the same time."""
 
 State = dict[str, Any]
 """A container's state from the shim: id, pid, ticks, started, finished (nanoseconds), code, signal, reason, message."""

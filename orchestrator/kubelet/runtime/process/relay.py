@@ -11,11 +11,11 @@ from typing import Any, cast
 CONNECT_SECONDS = 10.0
 COPY_BYTES = 64 * 1024
 MAX_CONNECTIONS = 4096
-"""Connections of one port. Further ones are closed at once."""
+"""The most TCP connections of one port. Further ones are closed at once."""
 MAX_CLIENTS = 1024
-"""UDP clients of one port, each with a socket to route replies. The one that was silent for longest is dropped."""
+"""The most UDP clients of one port, each with a socket for replies. Beyond it, the longest idle client is dropped."""
 MAX_DATAGRAMS = 16
-"""Datagrams that wait until the client's socket is open."""
+"""The most datagrams of one client that are queued until its socket is open."""
 
 Address = tuple[str, int]
 

@@ -131,7 +131,7 @@ class ProcessRuntime:
         self._pods[stored.config.pod_uid] = pod
         served = await self._connect(pod)
         if served and stored.sandbox.ready:
-            with suppress(RuntimeFailure):  # Meanwhile another program may have taken a port.
+            with suppress(RuntimeFailure):  # Meanwhile another program may have taken a host port.
                 await self._host_ports.open(stored.config.pod_uid, stored.sandbox.addresses, stored.config.ports)
                 return
         pod.sandbox = msgspec.structs.replace(pod.sandbox, ready=False)

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 MAX_FRAME = 16 * 1024 * 1024
 MAX_PENDING = 4 * 1024 * 1024
-"""Unsent bytes after which a connection without an exec or attach session is closed."""
+"""The number of unsent bytes after which a connection without an exec or attach session is closed."""
 GRACE_SECONDS = 0.2
 """How long a stopping shim waits for its killed processes."""
 

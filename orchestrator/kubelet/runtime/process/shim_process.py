@@ -230,7 +230,7 @@ class Process:
             self.log.close_stream(stream)
 
     def feed(self, data: bytes) -> None:
-        """Write to its standard input."""
+        """Write to the program's standard input."""
         if self.input is None:
             return
         self.backlog += data
@@ -276,7 +276,7 @@ class Process:
                 return
 
     def kill(self, number: int) -> None:
-        """Send a signal to its process group."""
+        """Send a signal to the program's process group."""
         if self.pid and not self.finished:
             try:
                 os.killpg(self.pid, number)
