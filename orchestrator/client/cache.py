@@ -20,7 +20,7 @@ OWNER = "owner"
 """The name of the index that every cache has: objects by the uid of their controlling owner."""
 
 MAX_SHARED_VALUES = 16_384
-"""Tuples of index values kept for sharing among objects, such as the pods of one node or owner."""
+"""The most tuples of index values that are interned, so that the pods of one node or owner share a tuple."""
 
 _EMPTY: dict[str, None] = {}
 _OF_METADATA: set[str] = set()

@@ -25,7 +25,7 @@ RENEW_SECONDS = 10.0
 RETRY_SECONDS = 2.0
 """The interval between attempts to acquire or renew the lease."""
 RELEASE_SECONDS = 2.0
-"""Time that a stopping leader has to release the lease, so that the next one need not wait for it to expire."""
+"""The timeout for releasing the lease on stop. A release saves the next leader from waiting for it to expire."""
 
 
 class Attempt(Tell):
@@ -66,7 +66,7 @@ class Election(Actor):
     async def receive(self, message: Any) -> None:
         match message:
             case Attempt():
-                # In a task, because a server that does not answer must not keep a leader from stepping down.
+                # The attempt runs in a task, so that an unresponsive server cannot keep a leader from stepping down.
                 self.context.task(self._attempt(self.context.clock.monotonic()), "attempt")
             case Outcome(asked=asked, held=held):
                 await self._concluded(asked, held)

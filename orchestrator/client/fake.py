@@ -32,7 +32,7 @@ from orchestrator.client.protocol import (
 from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, Value, WatchCredit, WatchEnded
 
 HISTORY = 10_000
-"""Events kept for watches that start at an earlier revision."""
+"""The most events that are kept for watches that start at an earlier revision."""
 PROGRESS_SECONDS = 10.0
 FINALIZER_OF = {"Foreground": "foregroundDeletion", "Orphan": "orphan"}
 

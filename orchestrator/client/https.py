@@ -29,7 +29,7 @@ from orchestrator.store.protocol import Changes, Event, Refusal, Value, WatchEnd
 REQUEST_SECONDS = 60.0
 """Timeout of one request."""
 CONCURRENT = 32
-"""Requests of one batch that run at once."""
+"""The most requests of one batch that run at once."""
 MAX_LINE_BYTES = 8 * 2**20
 """Largest event of a watch. Kubernetes objects are far smaller."""
 METHODS = {

@@ -22,7 +22,10 @@ from orchestrator.store.protocol import Changes, Event
 
 RETRY_FLUSH_SECONDS = 0.02
 RETRY_FLUSH_MAX_SECONDS = 1.0
-"""The delay before subscribers with a full mailbox are notified again doubles from ``RETRY_FLUSH_SECONDS`` to this."""
+"""The longest delay before subscribers with a full mailbox are notified again.
+
+It doubles from ``RETRY_FLUSH_SECONDS``.
+"""
 
 
 class Flush(Tell):

@@ -27,7 +27,7 @@ class Kind(msgspec.Struct, frozen=True):
 
     @property
     def prefix(self) -> str:
-        """The prefix of its keys in the store, such as ``core/pods/``."""
+        """The prefix of this kind's keys in the store, such as ``core/pods/``."""
         return f"{self.group or 'core'}/{self.resource}/"
 
     def target(self, namespace: str = "", name: str = "", subresource: str = "") -> Target:

@@ -30,7 +30,7 @@ class Access(msgspec.Struct, frozen=True):
     key: bytes = b""
     token: str = ""
     token_file: str = ""
-    """Read again for each request, because tokens in pods are rotated."""
+    """The path of a token file. It is read again for each request, because tokens in pods are rotated."""
     user: str = ""
     password: str = ""
     server_name: str = ""
@@ -38,7 +38,7 @@ class Access(msgspec.Struct, frozen=True):
     """More servers of the same cluster, used when ``server`` fails."""
 
     def next(self) -> Access:
-        """The same access with the next server first."""
+        """A copy with the same credentials that tries the next server first."""
         if not self.others:
             return self
         return msgspec.structs.replace(self, server=self.others[0], others=(*self.others[1:], self.server))
@@ -114,7 +114,7 @@ def _named(document: dict[str, Any], section: str, name: str, word: str, path: s
 
 
 def _others(cluster: dict[str, Any], path: str) -> tuple[str, ...]:
-    """The other servers, from our extension; kubectl supports only one and ignores extensions."""
+    """The other API servers, from Podium's kubeconfig extension; kubectl uses one server and ignores extensions."""
     for entry in cluster.get("extensions") or ():
         if entry.get("name") == SERVERS:
             found = entry.get("extension")

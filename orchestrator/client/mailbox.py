@@ -25,7 +25,7 @@ REQUEST_SECONDS = 60.0
 """The timeout of one request. It equals the API server's own default."""
 READS = (Verb.GET, Verb.LIST)
 READ_ATTEMPTS = 3
-"""Attempts for a read if the API server ends before it answers. A retry waits in the mailbox for the next instance."""
+"""The most attempts for a read if the API server ends before it answers. A retry waits for the restarted server."""
 UNAVAILABLE = 503
 
 

@@ -20,9 +20,9 @@ from actors import Ask, Ref, Tell
 MAX_FRAME_BYTES = 32 * 1024
 """Largest payload of one ``Output`` or ``Input``. Longer data is split."""
 OUTPUT_CREDIT = 32
-"""``Output`` frames that the session may send before the first ``Credit``."""
+"""The number of ``Output`` frames that the session may send before the first ``Credit``."""
 INPUT_CREDIT = 32
-"""``Input`` frames that the subscriber may send before the first ``Credit``."""
+"""The number of ``Input`` frames that the subscriber may send before the first ``Credit``."""
 
 STDOUT = 1
 STDERR = 2

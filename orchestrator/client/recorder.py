@@ -24,16 +24,16 @@ from orchestrator.client.protocol import Options, Request, Want
 from orchestrator.client.view import View
 
 MAX_REMEMBERED = 4096
-"""Events remembered for counting, and objects for rate limiting. The least recently used is forgotten first."""
+"""The size of two LRU caches: of Events, to count repetitions, and of objects, to limit their rate of Events."""
 BURST = 25.0
 REFILL_PER_SECOND = 1.0 / 300.0
 """Rate limit for one source and object: a burst, then one Event in five minutes (client-go's spam filter)."""
 FLUSH_SECONDS = 0.25
 """Delay before records are written, so that many share a batch."""
 MAX_WAITING = 1024
-"""Records that may wait for the next batch. Beyond that the oldest is dropped."""
+"""The most Event records that may wait for the next batch. Beyond that the oldest is dropped."""
 MAX_TOGETHER = 512
-"""Records in one ``Records`` message. The scheduler reports bound pods in such groups."""
+"""The most Event records in one ``Records`` message. The scheduler reports bound pods in such groups."""
 MAX_MESSAGE_CHARACTERS = 1024
 """The API's limit for the message of an Event."""
 NORMAL = "Normal"

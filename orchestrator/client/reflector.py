@@ -64,7 +64,7 @@ class Reflector(Actor):
         self._watch: Subscription | None = None
         self._attempt = 0
         self._tag = ""
-        """Marks the frames of the current watch. The mailbox may still hold frames of an earlier watch or instance."""
+        """The tag on the current watch's frames. The mailbox may still hold frames of an earlier watch or instance."""
         self._failures = 0
         self._listed = False
         self._revision = 0

@@ -11,7 +11,7 @@ from orchestrator.client.kinds import Kind
 from orchestrator.client.view import View
 
 NOT_KEPT = frozenset((("", "events"), ("events.k8s.io", "events"), ("", "componentstatuses"), ("", "bindings")))
-"""Kinds left out: events, which expire by themselves, and kinds that are not stored."""
+"""The resources that this module does not list: events, which expire by themselves, and kinds that are not stored."""
 
 
 @cache

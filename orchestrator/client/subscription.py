@@ -17,7 +17,7 @@ Keys = Callable[[View | None, View | None], Iterable[str]]
 
 
 def no_keys(old: View | None, new: View | None) -> Iterable[str]:
-    """Used by a subscriber that only reads the cache: it is notified once, when the cache is complete."""
+    """The ``Keys`` function of a subscriber that only reads the cache. It is notified once, after the first list."""
     return ()
 
 

@@ -51,7 +51,7 @@ decode_metadata = msgspec.msgpack.Decoder(Metadata).decode
 _NONE: dict[str, str] = {}
 
 MAX_OWNERS = 16_384
-"""Owner references kept for sharing: all replicas of one owner use the same object in memory."""
+"""The size of the cache that interns owner references: all replicas of one owner use the same object in memory."""
 MAX_ANNOTATIONS = 256
 """How many annotation maps are interned.
 
@@ -152,7 +152,7 @@ class View:
         else:
             meta = decode_metadata(encoded.metadata)
             if before is not None:
-                # Usually only the managed fields differ, and those are not decoded.
+                # Reuse the previous ``meta`` if equal: usually only the managed fields differ, and it omits them.
                 self.meta = meta = before.meta if before.meta == meta else _interned(meta)
                 self.key = before.key
             else:

@@ -14,10 +14,13 @@ import msgspec
 MAX_KEYS = 1_000_000
 """The maximum number of waiting keys. If the queue refuses a key, its owner must check all objects again."""
 MAX_CAUSES = 8
-"""Causes kept per key. The first is recorded as the cause of the writes that the work makes."""
+"""The most causes (revisions of changes) kept per key. The first is recorded as the cause of the resulting writes."""
 BACKOFF_FIRST_SECONDS = 0.005
 BACKOFF_MAX_SECONDS = 1000.0
-"""The delay doubles from ``BACKOFF_FIRST_SECONDS`` to this, as in client-go's ItemExponentialFailureRateLimiter."""
+"""The longest retry delay.
+
+It doubles from ``BACKOFF_FIRST_SECONDS`` (client-go's ItemExponentialFailureRateLimiter).
+"""
 
 
 class Timed(Protocol):

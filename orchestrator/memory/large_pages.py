@@ -25,7 +25,7 @@ growing, and merging would delay its next requests for memory."""
 MAX_PAGES = 128
 """The maximum number of large pages merged in one call, which uses up to 0.5 s of another core."""
 FULL_SHARE = 0.95
-"""Required share of small pages in use. Requiring 100 % would qualify only 40 % of the large pages."""
+"""The share of a 2 MiB range that must be in use for a merge. Requiring 100 % would qualify only 40 % of the ranges."""
 
 MADV_COLLAPSE = 25
 """Advice of ``madvise`` in Linux 6.1 and later."""
@@ -37,7 +37,7 @@ class LargePages:
 
     def __init__(self) -> None:
         self._asked: set[int] = set()
-        """Addresses that the kernel merged or refused."""
+        """The addresses of the ranges that the kernel has merged into large pages, or has refused to merge."""
         self._joined_bytes = MIN_BYTES
         self._seen_bytes = 0
         self._libc: Any = None

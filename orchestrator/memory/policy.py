@@ -28,7 +28,7 @@ passes are skipped."""
 EMBEDDED_THRESHOLDS = 50_000, 20, 100
 """Collector thresholds of an embedder's process, where no pass is skipped."""
 CPYTHON_THRESHOLDS = ((700, 10, 10), (2000, 10, 10), (2000, 10, 0))
-"""The defaults of the supported Python versions."""
+"""The default garbage collector thresholds of the supported Python versions."""
 
 
 class Dedicated:
@@ -40,7 +40,7 @@ class Dedicated:
 
     @cached_property
     def pages(self) -> LargePages:
-        # Imported late: it imports ctypes, which is slow to import and which embedders do not need.
+        # ``large_pages`` is imported late: it imports ctypes, which is slow and which embedders do not need.
         from orchestrator.memory.large_pages import LargePages
 
         return self._pages or LargePages()

@@ -34,7 +34,7 @@ from orchestrator.raft.settings import Settings
 
 NOBODY = 0
 ASK_AGAIN_TICKS = 2
-"""Ticks after which a candidate asks silent voters again. They ignore requests while they hear the old leader."""
+"""The delay in ticks before a candidate asks silent voters again. They ignore it while they hear the old leader."""
 
 STAGGER_TICKS = 4
 """Ticks between the campaigns of two voters whose connections to the leader broke. The first wins within that time."""

@@ -16,10 +16,13 @@ from orchestrator.raft.ready import ReadIndex
 from orchestrator.raft.settings import Settings
 
 MAX_WAITING_READS = 65_536
-"""Reads that may wait for a heartbeat round. Further ones are returned as lost."""
+"""The most reads that may wait for a heartbeat round. Further ones are returned as lost."""
 
 MAX_ROUNDS = 1024
-"""Heartbeat rounds that may wait for a majority. Beyond this the oldest is dropped; a later one replaces it."""
+"""The most heartbeat rounds that may wait for a majority.
+
+Beyond this the oldest is dropped; a later one replaces it.
+"""
 
 
 class _Read(msgspec.Struct, frozen=True):
@@ -151,7 +154,7 @@ class Leading:
         return [ReadIndex(token, index) for token, index in indices if index is not None]
 
     def begin_round(self, send: Callable[[Message], None]) -> bool:
-        """Begins one heartbeat round for all reads since the last one. Returns whether there were any."""
+        """Begins one heartbeat round for all reads since the last round. Returns whether there were such reads."""
         asked = self._asked
         if asked:
             self.heartbeat(send)

@@ -5,13 +5,13 @@ from __future__ import annotations
 from enum import Enum
 
 MAX_IN_FLIGHT = 64
-"""Appends that may be in flight to one member. Each holds at most ``Settings.append_bytes``."""
+"""The most appends that may be in flight to one member. Each holds at most ``Settings.append_bytes``."""
 MAX_APPEND_ENTRIES = 1024
 
 NEVER = -1
 
 SNAPSHOT_TIMEOUTS = 10
-"""Election timeouts after which an unconfirmed snapshot counts as lost and is offered again."""
+"""The number of election timeouts after which an unconfirmed snapshot counts as lost and is offered again."""
 
 
 class Pace(Enum):
@@ -57,7 +57,7 @@ class Progress:
         self.awaited = 0
         """In SNAPSHOT: election timeouts since the snapshot was offered."""
         self._in_flight: list[int] = []
-        # Appends that may be in flight: halved by a refusal, one more with each acknowledgement.
+        # How many appends may be in flight: halved by a refusal, one more with each acknowledgement.
         self._window = MAX_IN_FLIGHT
         # The value of ``match`` when a refused append last ended the STREAM state.
         self._stepped_back = NEVER

@@ -19,7 +19,7 @@ class RaftLog:
         self.commit = max(commit, mark.index)
         self.applied = mark.index
         assert self.commit <= self.last, f"committed {self.commit}, but the log ends at {self.last}"
-        # The configurations with their log indices: the one at the mark, then those of later entries.
+        # The configurations with their log indices: the one at ``mark``, then those of later entries.
         self._configs = [(mark.index, config)]
         self._find_configs(entries)
 
@@ -38,7 +38,7 @@ class RaftLog:
         return self._configs[-1][0]
 
     def config_at(self, index: int) -> Config:
-        """The membership in effect at ``index``, which must not be before the mark."""
+        """The membership in effect at ``index``, which must not be before ``mark``, where the log in memory begins."""
         return next(config for found, config in reversed(self._configs) if found <= index)
 
     @property

@@ -39,7 +39,7 @@ class Audience(Generic[W]):
 
 
 class _Bucket(Generic[W]):
-    """The audiences of one prefix: those without fields, and the others by their first field."""
+    """The watcher groups of one key prefix: those without a field filter, and the others indexed by its first field."""
 
     __slots__ = ("by_field", "plain")
 
@@ -63,7 +63,7 @@ class _Bucket(Generic[W]):
         return not self.plain and not self.by_field
 
     def find(self, record: Record) -> Iterator[Audience[W]]:
-        """The audiences that the new or the previous value of a record may concern."""
+        """The watcher groups whose filter may match the new or the previous value of ``record``."""
         yield from self.plain
         for name, by_value in self.by_field.items():
             now = record.value.fields.get(name)

@@ -80,7 +80,7 @@ class _SharedWrite(msgspec.Struct, frozen=True, array_like=True, tag=7):
 
 
 MIN_SHARED_BYTES = 64
-"""Shorter parts are stored in place, even if they are repeated."""
+"""The minimum size of a value's part that a command stores only once. Shorter parts are stored inline each time."""
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(Command | _SharedWrite).decode
@@ -104,7 +104,7 @@ def decode_command(payload: bytes) -> Command:
 
 
 def _shared_parts(changes: list[Change]) -> dict[bytes, int]:
-    """Numbers the parts that occur more than once."""
+    """Assigns an index to each part of ``MIN_SHARED_BYTES`` or more that occurs repeatedly in the changes' values."""
     seen: set[bytes] = set()
     numbers: dict[bytes, int] = {}
     for change in changes:
@@ -121,7 +121,7 @@ def _numbered(write: Write, numbers: dict[bytes, int]) -> _SharedWrite:
     changes = [
         _Numbered(
             change.key,
-            # A part without a number stays as it is, and so does None.
+            # A repeated part is replaced by its index. Other parts and None stay as they are.
             None if change.parts is None else tuple([numbers.get(part, part) for part in change.parts]),  # type: ignore[arg-type]
             change.expect,
             change.fields,
@@ -134,7 +134,10 @@ def _numbered(write: Write, numbers: dict[bytes, int]) -> _SharedWrite:
 
 
 def _whole(write: _SharedWrite) -> Write:
-    """Puts the shared parts back. Raises ``msgspec.ValidationError`` for a number without a part."""
+    """Rebuilds the ``Write``: replaces each index in a value by the entry of ``write.parts`` that it refers to.
+
+    Raises ``msgspec.ValidationError`` for an index that is out of range.
+    """
     parts = write.parts
     try:
         changes = [

@@ -15,15 +15,18 @@ from orchestrator.store.replica import Replica
 from orchestrator.store.wire import Confirm, Confirmed, Wire
 
 RETRY_TICKS = 10
-"""Ticks without a reply after which the leader, or its successor, is asked again."""
+"""The number of ticks without a reply after which the leader, or its successor, is asked again."""
 GIVE_UP_TICKS = 750
-"""Ticks after which a proposal or read that no leader accepts is given up. Request ids are kept for much longer."""
+"""The timeout in ticks for a proposal or read that no leader accepts. Request ids are kept for much longer."""
 NEVER = -1
 
 AnswerRead = Callable[[bool], None]
-"""True: this member has applied everything that was acknowledged before the read. False: no leader confirms it."""
+"""A read's callback.
+
+True: this member has applied all writes acknowledged before the read. False: no leader confirms.
+"""
 AnswerLease = Callable[[int | None], None]
-"""The time to live of the lease in milliseconds. 0: no such lease. None: no leader confirms it."""
+"""A lease renewal's callback. It gets the time to live in milliseconds; 0: no such lease; None: no leader confirms."""
 
 
 class _Read:

@@ -16,7 +16,7 @@ import aiosqlite
 PROMPT_BYTES = 16 << 10
 """The largest write on the caller's thread. A larger one would keep the loop from reading other requests."""
 SLOW_SECONDS = 0.01
-"""A write that takes longer blocks the event loop for too long: the disk is slow at the moment."""
+"""The duration above which a write counts as slow: on the caller's thread it blocks the event loop for too long."""
 REST_WRITES = 64
 """After a slow write, this many writes use the connection's thread. Each further slow write doubles the number."""
 MAX_REST_WRITES = 65_536
@@ -52,7 +52,7 @@ def _unopened(path: str, **options: Any) -> aiosqlite.Connection:
 
 
 class Prompt:
-    """Can write on the caller's thread, but only while no call of ``execute_fetchall`` is running."""
+    """A connection that can write on the caller's thread, but only while no call of ``execute_fetchall`` is running."""
 
     def __init__(self, connection: aiosqlite.Connection, monotonic: Callable[[], float] = time.monotonic) -> None:
         self._connection = connection

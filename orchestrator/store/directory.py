@@ -16,7 +16,7 @@ from typing import NamedTuple
 SETTLE_ONE_BY_ONE = 128
 """Up to this many pending changes are inserted into the sorted list one by one. More are merged by one sort."""
 SLICE_KEYS = 1_024
-"""Keys copied from a directory at a time, so that reading one page does not copy all of it."""
+"""The most keys copied from a directory at a time, so that reading one page of a list does not copy all its keys."""
 
 _LAST = "\U0010ffff"
 
@@ -116,7 +116,7 @@ class KeyTree:
             self._outer = None
 
     def keys(self, prefix: str, after: str = "", before: str = "", limit: int = 0) -> list[str]:
-        """The first ``limit`` (0: all) keys of ``between``, as a new list."""
+        """The first ``limit`` (0: all) keys that ``between`` yields for these arguments, as a new list."""
         return list(islice(self.between(prefix, after, before), limit or None))
 
     def between(self, prefix: str, after: str = "", before: str = "") -> Iterator[str]:
@@ -132,11 +132,11 @@ class KeyTree:
                 yield from _read(run)
 
     def count(self, prefix: str, after: str = "", before: str = "") -> int:
-        """The number of keys in ``between``."""
+        """The number of keys that ``between`` yields for these arguments."""
         return sum(high - low for _, low, high in self._runs(prefix, after, before))
 
     def _runs(self, prefix: str, after: str, before: str) -> Iterator[_Run]:
-        """The keys of ``between`` as ranges of directories. Directories that belong to it entirely are not sorted."""
+        """The keys that ``between`` yields, as slices of directories. A wholly included directory is not sorted."""
         parent = directory_of(prefix)
         if parent != prefix and parent in self._directories:
             keys = self._directories[parent].ordered()
@@ -165,7 +165,7 @@ class KeyTree:
         names = self._names.ordered()
         low, high = bisect_left(names, prefix), bisect_left(names, prefix + _LAST)
         if after > prefix and not self._nested(prefix):
-            # Among the names up to ``after``, only the last can be a directory that contains it.
+            # Of the directories that sort up to ``after``, only the last can contain the key ``after``.
             low = max(low, bisect_right(names, after) - 1)
         return (names[at] for at in range(low, high))
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 MAX_SHARED = 16_384
-"""Distinct sets of fields that are remembered, so that all pods of a node share one dict. Cleared when full."""
+"""The most field dicts that are interned, so that all pods of a node share one. A full table is cleared."""
 
 
 class FieldIndex:
@@ -12,7 +12,7 @@ class FieldIndex:
         self._shared: dict[tuple[tuple[str, str], ...], dict[str, str]] = {}
 
     def shared(self, fields: dict[str, str]) -> dict[str, str]:
-        """The equal dict that was seen first, or ``fields`` itself."""
+        """Interns ``fields``: returns an equal dict that was seen earlier, or else ``fields`` itself."""
         if len(self._shared) >= MAX_SHARED:
             self._shared.clear()
         return self._shared.setdefault(tuple(fields.items()), fields)

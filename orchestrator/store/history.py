@@ -49,7 +49,7 @@ class History:
         self._live = live
         self._blocks: list[Block] = []
         self._begun = 0
-        """The number of rows at the start of the first block that compaction has removed."""
+        """How many leading rows of the oldest compressed block are already compacted."""
         self._open: list[Record] = []
         # The block that was read last: the changes of a busy key are close to each other.
         self._unpacked: tuple[Block, list[Row]] | None = None

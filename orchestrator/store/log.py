@@ -20,7 +20,7 @@ class Recovered(msgspec.Struct, frozen=True):
     snapshot: Mark
     entries: list[Entry]
     cut: str = ""
-    """What was cut off the end because it was not written completely. Nothing in it was acknowledged."""
+    """Describes the incompletely written data that was cut off the log's end. None of it was acknowledged."""
 
 
 class LogStatistics(msgspec.Struct, frozen=True):
@@ -28,7 +28,7 @@ class LogStatistics(msgspec.Struct, frozen=True):
     bytes: int
     """The size of the stored entries with their headers, without the snapshot."""
     appends: int
-    """Durable appends since ``open``."""
+    """The number of durable appends since ``open``."""
     rewrite: bool = False
     """Whether a snapshot is due regardless of size, because stored data must be encoded differently."""
 
@@ -44,7 +44,10 @@ class Log(Protocol):
     async def open(self) -> Recovered: ...
 
     async def append(self, state: HardState, entries: list[Entry]) -> None:
-        """Writes both at once. Existing entries at the same indices, and all after them, are replaced."""
+        """Writes ``state`` and ``entries`` at once.
+
+        Existing entries at the same indices, and all after them, are replaced.
+        """
 
     async def save_snapshot(self, mark: Mark, chunks: Iterable[bytes]) -> None:
         """Replaces the snapshot. Until this returns, ``open`` finds the previous one.

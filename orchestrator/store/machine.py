@@ -32,7 +32,7 @@ from orchestrator.store.protocol import (
 from orchestrator.store.requests import Requests
 
 NO_FIELDS: dict[str, str] = {}
-"""Shared by all values without fields. Must never be modified."""
+"""The empty dict that all values without fields share. It must never be modified."""
 
 Reply = BatchReply | TxnReply | CompactReply | LeaseReply | None
 
@@ -193,7 +193,7 @@ class Machine:
             value = Value(key, parts, revision, revision, 1, fields, change.lease)  # type: ignore[arg-type]
             self.tree.add(key)
         else:
-            key = previous.key  # all revisions share one string
+            key = previous.key  # all revisions of a key share one key string
             fields = previous.fields if change.fields is None else fresh
             shared = tuple([previous.parts[i] if part is None else part for i, part in enumerate(parts)])
             version = previous.version + 1

@@ -35,13 +35,13 @@ from orchestrator.store.watch import Watches
 from orchestrator.store.wire import Confirm, Confirmed, Forward, Placed, Wire
 
 MAX_COMMIT_PROPOSALS = 1_024
-"""Proposals in one append. Applying them blocks the event loop, so this limits for how long."""
+"""The most proposals in one append. Applying them blocks the event loop, so this limits for how long."""
 MAX_FORWARDS = 8_192
-"""Forwarded proposals that may wait for an append. Further ones are refused, and their members send them again."""
+"""The most forwarded proposals that may wait for an append. Further ones are refused, and their senders retry."""
 MAX_UNCOMMITTED = 16_384
-"""Entries that may wait for a majority, so that the log does not grow endlessly while none can be reached."""
+"""The most uncommitted log entries, so that the log does not grow endlessly while no majority can be reached."""
 MAX_TICKS = 1_000
-"""Ticks processed at once after a pause. After that many, any leadership and any read lease has ended."""
+"""The most ticks processed at once after a pause. After that many, any leadership and any read lease has ended."""
 NOT_TAKEN = 0
 TOO_LATE = -1
 """Values of ``Placed.index`` for a command that the leader did not append. NOT_TAKEN: retry. TOO_LATE: give up."""
@@ -53,7 +53,7 @@ class Lost(Enum):
     """Why a proposal has no reply."""
 
     UNKNOWN = "unknown"
-    """The leader was lost while it was pending: it may or may not have been applied."""
+    """The leader was lost while the proposal was pending: it may or may not have been applied."""
     UNAVAILABLE = "unavailable"
     """The proposal was never in a log: it has not been applied and will not be."""
 
@@ -77,12 +77,12 @@ class _Operation:
         self.answer = answer
         self.retriable = retriable
         self.since = NEVER
-        """The highest index known to be committed when it was first proposed: no entry up to there contains it."""
+        """The highest known commit index at the first attempt: no entry up to there contains the proposal."""
         self.only = only
         self.term = 0
         self.asked = NEVER
         self.tried = False
-        """Whether it was ever forwarded to a leader."""
+        """Whether the proposal was ever forwarded to a leader."""
         self.age = 0
 
 
@@ -117,7 +117,7 @@ class Member:
         # Tokens begin with a hash of the name: a reply to an earlier run of this member must not match a request of
         # this one.
         self._tokens = crc32(name.encode()) << LIFE_BITS
-        # To be proposed here or forwarded at the next ``perform``.
+        # The proposals that the next ``perform`` appends here or forwards to the leader.
         self._waiting: deque[_Operation] = deque()
         # The revocations of leases that expired while this member leads.
         self._ending: list[_Operation] = []
@@ -367,7 +367,7 @@ class Member:
             self._send(Placed(self._number, other.sender, other.token, index, term))
 
     def _take_own(self, count: int, first: int) -> list[_Operation]:
-        """At most ``count`` of this member's waiting proposals, for the entries from ``first`` on."""
+        """Dequeues at most ``count`` of this member's own proposals, to be appended from log index ``first`` on."""
         taken: list[_Operation] = []
         while self._waiting and len(taken) < count:
             operation = self._waiting.popleft()

@@ -7,7 +7,7 @@ from orchestrator.raft.core import Raft
 from orchestrator.store.protocol import MemberAdd, MemberPromote, MemberRemove, MemberReply
 
 PROMOTE_LAG = 1_000
-"""Entries that a learner may lack when it becomes a voter. With more, commits could stall if another voter fails."""
+"""The most log entries that a learner may lack when promoted. With more, commits could stall if another voter fails."""
 
 Change = MemberAdd | MemberPromote | MemberRemove
 

@@ -53,7 +53,7 @@ class Notices:
         self._send(message)
 
     def _tell(self, append: Append) -> None:
-        """Sends an append instead of the delayed one, whose content it includes."""
+        """Sends ``append`` now and drops any delayed append for the same member, because ``append`` supersedes it."""
         self._held.pop(append.to, None)
         if append.commit >= self._awaited.get(append.to, 0):
             self._awaited.pop(append.to, None)

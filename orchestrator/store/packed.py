@@ -36,7 +36,10 @@ if TYPE_CHECKING:
 
 
 BLOCK_RECORDS = 32
-"""Records in a block. Reading one decompresses all, in some 40 µs. Blocks of twice as many take a tenth less memory."""
+"""The number of records in a block. Reading a record decompresses its block, in some 40 µs.
+
+Blocks of twice as many take a tenth less memory.
+"""
 
 
 class Former(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -67,7 +70,7 @@ class Row(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     @property
     def lost_bytes(self) -> int:
-        """The bytes that only the replaced value has."""
+        """The size of the replaced value's parts that the new value does not share."""
         return sum(len(part) for part in self.former.parts if part is not None) if self.former is not None else 0
 
 

@@ -18,9 +18,9 @@ import msgspec
 from actors import Ask, Ref, Shared, Tell
 
 MAX_TXN_OPS = 128
-"""Operations in one atomic transaction (etcd's default limit)."""
+"""The most operations in one atomic transaction (etcd's default limit)."""
 MAX_BATCH_OPS = 4096
-"""Changes in one ``Batch``. Callers with more must split them."""
+"""The most changes in one ``Batch``. Callers with more must split them."""
 
 AFTER = (1 << 63) - 1
 """A revision that no key ever has.
@@ -189,7 +189,7 @@ class Range(Ask[RangeReply]):
     before: str = ""
     """Only keys that sort before this one; empty: to the end of the prefix."""
     stamp_only: bool = False
-    """Reply with ``stamp_of`` the values instead of the values."""
+    """Whether to reply with only a fingerprint of the values (``stamp_of``) instead of the values."""
     counted: bool = True
     """If False, ``RangeReply.count`` may be 0. At an old revision, that saves a pass over all later changes."""
 
@@ -231,9 +231,9 @@ class Watch(Ask[WatchReply]):
     progress: bool = False
     """Send an empty ``Changes`` about every 30 s without events, so that the watcher's revision advances."""
     credit: int = 64
-    """Frames that may be sent until the subscriber allows more with ``WatchCredit``."""
+    """The number of frames that may be sent until the subscriber allows more with ``WatchCredit``."""
     tag: str = ""
-    """Chosen by the subscriber and repeated in every frame of this watch."""
+    """A label that the subscriber chooses. Every frame of this watch carries it."""
     repeats: bool = True
     """Send a progress frame (an empty ``Changes``) even if the revision has not changed since the previous frame."""
 
@@ -362,7 +362,7 @@ class MemberReply(msgspec.Struct, frozen=True, array_like=True):
     voter: bool
     leader: bool
     protocol: int = 0
-    """The version of the members' protocol that it speaks (0: unknown, ask the leader)."""
+    """The version of the replication protocol that this member speaks (0: unknown, ask the leader)."""
 
 
 class MemberList(Ask[list[MemberReply]]):

@@ -32,7 +32,7 @@ from orchestrator.store.upgrade import rewrite, snapshot_seal
 SUFFIXES = ("", "-wal", ".mark")
 """The suffixes of the files that belong to a log. Its other files are created anew."""
 DAMAGE_SHOWN = 10
-"""Lines of SQLite's own check that are shown."""
+"""The most lines of SQLite's integrity check that are reported."""
 
 
 class Checked(msgspec.Struct, frozen=True):
@@ -50,7 +50,10 @@ class Checked(msgspec.Struct, frozen=True):
 
 
 class Repaired(msgspec.Struct, frozen=True):
-    """``kept`` entries up to index ``last``; ``dropped`` rows after them; ``saved`` is where the old files are."""
+    """A repair kept ``kept`` entries, up to index ``last``, and lost ``dropped`` rows.
+
+    ``saved``: the old files' path.
+    """
 
     kept: int
     last: int

@@ -27,14 +27,14 @@ from orchestrator.store.shipping import Incoming, Outgoing, Received, Unreadable
 from orchestrator.store.snapshot import Loading, dump
 
 SNAPSHOT_ENTRIES = 100_000
-"""Entries in the log after which a snapshot is due. Replaying them takes a second at most."""
+"""The number of log entries after which a snapshot is due. Replaying them takes a second at most."""
 SNAPSHOT_BYTES = 64 << 20
 """A snapshot is due when the log has this many bytes, or as many as the last snapshot if that is larger.
 
 So each byte is written about twice: to the log and to a snapshot.
 """
 KEPT_ENTRIES = 8_192
-"""Applied entries kept in memory for members that lag. A member that lags more gets a snapshot."""
+"""The most applied entries kept in memory for members that lag. A member that lags more gets a snapshot."""
 KEPT_BYTES = 32 << 20
 """The maximum total payload of the applied entries that are kept in memory (``KEPT_ENTRIES``)."""
 EVERYTHING = 1 << 62
@@ -76,7 +76,7 @@ class Replica:
         self.applied = 0
         """The index of the last entry that the machine has applied."""
         self.cut = ""
-        """What was cut off the end of the log when it was opened. Nothing in it was acknowledged."""
+        """Describes the incomplete data that was cut off the log's end on opening. None of it was acknowledged."""
         self._send = send
         # Created by ``open``.
         self.raft: Raft
@@ -98,7 +98,7 @@ class Replica:
 
     @property
     def restoring(self) -> bool:
-        """Whether the next ``perform`` replaces the state with a received snapshot. None may be written then."""
+        """Whether the next ``perform`` installs a received snapshot. No other snapshot may be written meanwhile."""
         return self._received is not None
 
     async def open(self) -> None:

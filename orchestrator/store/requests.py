@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.store.protocol import BatchReply, TxnReply
 
 MAX_REMEMBERED = 4096
-"""Replies that are kept; the oldest is forgotten first. Clients retry within seconds."""
+"""The most replies that are kept for retries; the oldest is forgotten first. Clients retry within seconds."""
 
 
 def forgotten(since: int, index: int) -> bool:

@@ -12,7 +12,10 @@ COMPACT_REVISIONS = 4096
 COMPACT_MAX_SECONDS = 60.0
 """Fewer than ``COMPACT_REVISIONS`` are compacted only once in this interval, so that an idle store hardly writes."""
 STEP_RECORDS = 1024
-"""Records removed by one command. That takes about a millisecond, during which the store does nothing else."""
+"""The number of history records removed by one compaction.
+
+That takes about a millisecond, during which the store does nothing else.
+"""
 CATCH_UP_STEPS = 16
 """Records beyond the limit are removed within about this many compaction commands, however fast new records arrive."""
 

@@ -13,15 +13,15 @@ from orchestrator.store.machine import Machine
 from orchestrator.store.snapshot import Loading, Unreadable
 
 WINDOW_CHUNKS = 4
-"""Chunks that may be in flight: two MiB, which is the memory that a slow member costs its leader."""
+"""The most snapshot chunks that may be in flight: two MiB, which is the memory that a slow member costs its leader."""
 RESEND_TICKS = 3
-"""Ticks without a reply after which the oldest chunk is sent again."""
+"""The number of ticks without a reply after which the oldest unacknowledged chunk is sent again."""
 GIVE_UP_TICKS = 100
-"""Ticks without a reply after which the transfer is given up."""
+"""The number of ticks without a reply after which the snapshot transfer is given up."""
 
 
 class Outgoing:
-    """The leader's side. Chunks are encoded when they are needed, from values that never change."""
+    """The leader's side of a snapshot transfer. Chunks are encoded on demand, from values that never change."""
 
     def __init__(self, install: Install, chunks: Iterator[bytes]) -> None:
         self.install = install
@@ -40,7 +40,7 @@ class Outgoing:
         return self._idle >= GIVE_UP_TICKS
 
     def send(self) -> list[Chunk]:
-        """The chunks that may be sent now."""
+        """Returns the next chunks of the snapshot, as many as keep at most ``WINDOW_CHUNKS`` in flight."""
         fresh: list[Chunk] = []
         while self._next is not None and len(self._window) < WINDOW_CHUNKS:
             data, self._next = self._next, next(self._chunks, None)
@@ -61,7 +61,7 @@ class Outgoing:
 
 
 class Incoming:
-    """The receiver's side: builds a machine from the chunks, and keeps them for the disk."""
+    """The receiving side of a snapshot transfer: builds a state machine from the chunks, and keeps them for saving."""
 
     def __init__(self, install: Install) -> None:
         self.install = install

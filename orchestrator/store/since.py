@@ -9,7 +9,7 @@ from orchestrator.store.protocol import Committed, Since, SinceReply
 from orchestrator.store.reading import check_revision
 
 MAX_CHANGES = 256
-"""Changes in one reply. It takes some 0.5 ms, during which the store does nothing else."""
+"""The limit on changes in one reply. Building a reply takes some 0.5 ms, during which the store does nothing else."""
 MAX_BYTES = 1 << 20
 """The maximum total size of the values in one reply. A larger value is sent alone."""
 

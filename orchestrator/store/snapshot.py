@@ -33,7 +33,7 @@ class Head(msgspec.Struct, frozen=True, array_like=True, tag=0):
     quota_bytes: int
     leases_granted: int
     leases: list[tuple[int, int]]
-    """Number and time to live in milliseconds."""
+    """For each lease: its id, and its time to live in milliseconds."""
     batches: list[tuple[str, BatchReply]]
     transactions: list[tuple[str, TxnReply]]
     order: list[str]
@@ -43,7 +43,7 @@ class Head(msgspec.Struct, frozen=True, array_like=True, tag=0):
 
 
 class Values(msgspec.Struct, frozen=True, array_like=True, tag=1):
-    """Values at the compacted revision."""
+    """A snapshot chunk with values as they were at the compacted revision."""
 
     values: list[Value]
 
@@ -185,7 +185,7 @@ def _change(record: Record) -> Change:
 
 
 def _cut(items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
-    """Lists of at most ``CHUNK_ITEMS``, closed when they reach ``CHUNK_BYTES``."""
+    """Splits ``items`` into lists. A list ends when it reaches ``CHUNK_ITEMS`` items or ``CHUNK_BYTES`` bytes."""
     chunk: list[T] = []
     size = 0
     for item in items:

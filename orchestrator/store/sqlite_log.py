@@ -34,7 +34,7 @@ CHECKPOINT_IDLE_BYTES = 4 << 20
 A checkpoint takes some 4 ms, or 10 ms for three times as many bytes, and delays all requests that arrive meanwhile.
 """
 CHECKPOINT_BYTES = 8 << 20
-"""Bytes after which a checkpoint is made between two appends, even if there is no idle moment."""
+"""The growth of the WAL after which a checkpoint is made between two appends, even if there is no idle moment."""
 RESERVED_BYTES = 16 << 20
 """The initial size of the WAL, if reserved. It needs no more as long as checkpoints can use idle moments."""
 FRAME_BYTES = 4096 + 24
@@ -42,13 +42,13 @@ FRAME_BYTES = 4096 + 24
 STEP_BYTES = 1 << 20
 """Bytes of the log removed by one statement, which delays the next append by some milliseconds."""
 STEP_CHUNKS = 2
-"""Chunks of a snapshot removed by one statement: about ``STEP_BYTES`` in total."""
+"""The number of snapshot chunks removed by one statement: about ``STEP_BYTES`` in total."""
 ROW_BYTES = 1 << 10
 """The cost of removing a small row, expressed in bytes."""
 LARGE = 1 << 62
 """The default ``size`` of a write. It is so large that the write never runs on the caller's thread."""
 READ_ROWS = 256
-"""Batches read at a time when the log is opened."""
+"""The number of rows of ``batches`` read at a time when the log is opened."""
 
 T = TypeVar("T")
 
@@ -177,7 +177,7 @@ class SqliteLog:
             yield data
 
     async def truncate(self, through: int) -> None:
-        """Keeps the newest batch, which contains the hard state. Removes in steps, with appends in between."""
+        """Removes old batches in steps, with appends in between. Keeps the newest, which contains the hard state."""
         row = step = 0
         while len(self._rows) > 1 and self._rows[0][1] <= through:
             row, _, entries, size = self._rows.popleft()
@@ -355,7 +355,7 @@ def _frames_bytes(size: int) -> int:
 
 
 def _torn_tail(path: str) -> Tail:
-    """Inspects what SQLite is going to discard. Raises ``LogCorrupt`` if it was acknowledged."""
+    """Inspects the end of the WAL that SQLite is going to discard. Raises ``LogCorrupt`` if it was acknowledged."""
     try:
         with open(path + "-wal", "rb") as file:
             return inspect(file.read())

@@ -74,7 +74,7 @@ from orchestrator.store.watch import Watches, by_mail
 from orchestrator.store.wire import Wire, decode_wire, encode_wire
 
 MAX_WAITING = 8_192
-"""Proposals that may wait for a commit. Further ones are refused with code "busy"."""
+"""The most proposals that may wait for a commit. Further ones are refused with code "busy"."""
 PROGRESS_SECONDS = 30.0
 """The interval of progress frames. A watcher can request one earlier with a credit of 0."""
 LEAST_WAIT_SECONDS = 0.01
@@ -82,15 +82,15 @@ LEAST_WAIT_SECONDS = 0.01
 
 
 class _Again(Tell):
-    """Time to resend the frames that the mailboxes of watchers did not accept."""
+    """A timer message: resend the frames that the mailboxes of watchers did not accept."""
 
 
 class _Progress(Tell):
-    """Time to send progress frames."""
+    """A timer message: send progress frames to the watchers."""
 
 
 class _Tick(Tell):
-    """The next tick of the group."""
+    """A timer message: the next Raft tick is due."""
 
 
 class _Expire(Tell):
@@ -98,7 +98,7 @@ class _Expire(Tell):
 
 
 class _CompactNow(Tell):
-    """Time to check whether history is too old."""
+    """A timer message: check whether old history must be compacted."""
 
 
 class Store(Actor):
@@ -218,7 +218,7 @@ class Store(Actor):
         return self._replica.machine
 
     def _propose(self, proposal: Proposal) -> Any:
-        """Queues the proposal. The commit answers it."""
+        """Queues the proposal for the next group commit, which produces its reply."""
         if self._member.waiting >= MAX_WAITING:
             raise Refused("busy", f"{MAX_WAITING} proposals wait for the disk: try again")
         if isinstance(proposal, Batch):

@@ -21,7 +21,7 @@ _ENTRY = Struct("<QQI")
 _SEAL = Struct("<I")
 
 UPGRADED_ROWS = 256
-"""Rows rewritten by one statement. Each needs three parameters, and the oldest builds of SQLite allow 999."""
+"""The most rows rewritten by one statement. Each needs three parameters, and the oldest builds of SQLite allow 999."""
 
 Query = Callable[..., Awaitable[list[Any]]]
 """Executes an SQL statement with its parameters and returns the rows."""

@@ -8,7 +8,7 @@ from orchestrator.store.protocol import Event
 
 
 class View:
-    """The events of one record."""
+    """The watch events that one committed change produces for the different filters of watchers."""
 
     __slots__ = ("_made", "record")
 

@@ -18,13 +18,13 @@ from orchestrator.store.batch import Damaged
 if TYPE_CHECKING:
     import numpy as np
 
-# Magic, version, page size, checkpoint, two salts, two checksums.
+# The WAL header: magic, version, page size, checkpoint, two salts, two checksums.
 _HEADER = Struct(">IIIIIIII")
 MAGIC = 0x377F0682
 """If the lowest bit is set, the checksums are computed over big-endian words."""
 FRAME_HEADER_BYTES = 24
 MAX_FRAMES_AT_ONCE = 2_048
-"""Frames whose checksums are computed at once: some 16 MB of words."""
+"""The most WAL frames whose checksums are computed at once: some 16 MB of words."""
 
 
 class Tail(NamedTuple):
@@ -70,7 +70,7 @@ class _Frames:
         count = (len(data) - _HEADER.size) // size
         self.size = size
         raw = np.frombuffer(data, np.uint8, count * size, _HEADER.size).reshape(count, size)
-        # Page number, database size after a commit (0: no commit), two salts, two checksums.
+        # Each frame's header: page number, database size after a commit (0: no commit), two salts, two checksums.
         self.heads = raw[:, :FRAME_HEADER_BYTES].copy().view(">u4").astype(np.uint32)
         self._raw = raw
         self._words = words

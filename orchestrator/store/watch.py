@@ -19,11 +19,14 @@ from orchestrator.store.protocol import Changes, Event, Refusal, Watch, WatchEnd
 from orchestrator.store.views import View
 
 MAX_BUFFERED_EVENTS = 16_384
-"""Events that may wait for one watcher's credit. They share the store's bytes, so this limits delay, not memory."""
+"""The most events that may wait for one watcher's credit.
+
+They share the store's bytes: this limits delay, not memory.
+"""
 MAX_FRAME_EVENTS = 1_024
-"""Events in one frame. A receiver decodes that many within some milliseconds."""
+"""The most events in one frame. A receiver decodes that many within some milliseconds."""
 MAX_FRAME_BYTES = 4 << 20
-"""Total size of the parts in one frame. A larger event is sent alone."""
+"""The maximum total size of the values in one frame. A larger event is sent alone."""
 
 AGAIN_SECONDS = 0.05
 """The delay before a frame that was not accepted is sent again. It doubles with each further failure."""
@@ -167,7 +170,7 @@ class Watches:
             watcher.idle = True
 
     def retry(self) -> None:
-        """Sends again what was not accepted."""
+        """Resends the frames and final messages that the subscribers' mailboxes did not accept."""
         stalled, self._stalled = self._stalled, {}
         self._again_seconds = min(2 * self._again_seconds, MAX_AGAIN_SECONDS)
         for watcher in stalled.values():

@@ -12,7 +12,7 @@ from struct import Struct
 from zlib import crc32
 
 _MARK = Struct("<QI")
-"""The row and its checksum. They fit into one disk sector, so they can be damaged but not torn."""
+"""The file's layout: a row number and its checksum. They fit into one disk sector, so a write cannot be torn."""
 
 
 class Watermark:
@@ -36,7 +36,7 @@ class Watermark:
             _MARK.pack_into(self._map, 0, row, _seal(row))
 
     def close(self) -> None:
-        """Safe to call twice."""
+        """Closes the file. Safe to call twice."""
         if self._map is not None:
             self._map.close()
             self._map = None

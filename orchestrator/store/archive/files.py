@@ -25,9 +25,9 @@ PARTS = 16
 STATE_SHARE = 3
 """A segment is at least this many times as large as its state, so that the changes get most of the room."""
 SPARE_BYTES = 6 << 20
-"""Room for the next changes: a transaction, its copy in SQLite's write-ahead log, and the index."""
+"""The disk space reserved for the next changes: a transaction, its copy in SQLite's write-ahead log, and the index."""
 PAGE = 512
-"""Values that are looked up together, so that each block is read once for all of them."""
+"""The number of keys that are looked up together, so that each block is read once for all of them."""
 
 
 STATE_PART = 4
@@ -88,7 +88,7 @@ class Files:
     # Writing
 
     def begin(self, revision: int, at: int) -> None:
-        """Begins a segment with the state at ``revision``. Until ``complete``, the one before it is the newest."""
+        """Begins a segment with the state at ``revision``. It counts as the newest only after ``complete``."""
         if self._begun is not None:
             self._begun.delete()
         path = self._folder / f"{revision:020}.sqlite"
@@ -250,7 +250,7 @@ def _closing(segment: Segment, *, keep: bool) -> Iterator[None]:
 
 
 def _standing(segment: Segment, query: Range) -> Iterator[Value]:
-    """The values of the range at the revision, in order of their keys."""
+    """The values that match ``query`` at ``query.revision``, in order of their keys."""
     keys = segment.keys(query.prefix, query.after, query.before)
     while page := list(islice(keys, PAGE)):
         found = segment.values(page, query.revision)

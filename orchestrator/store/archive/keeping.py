@@ -8,7 +8,7 @@ LEAST_BYTES = 64 << 20
 """The smallest permitted size. Each file begins with a copy of the state, and with a smaller limit these copies could
 use most of the space."""
 LEAST_SECONDS = 600.0
-"""The shortest permitted time. The store itself keeps nearly as much history."""
+"""The shortest permitted retention time. The store itself keeps nearly as much history."""
 
 
 class Keeping(msgspec.Struct, frozen=True):

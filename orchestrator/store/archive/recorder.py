@@ -42,7 +42,7 @@ LEAST_CHANGES = 256
 FLUSH_SECONDS = 30.0
 ASK_SECONDS = 30.0
 PAGE = 500
-"""Values that are read at a time when a segment begins with the whole state."""
+"""The number of values read from the store at a time when a segment begins with the whole state."""
 PAUSE_SECONDS = 0.01
 """The pause between two pages of the state, in which the store can serve its other clients."""
 RETRY_SECONDS = 5.0
@@ -66,7 +66,7 @@ class Recorder(Actor):
         self._fetching = asyncio.Lock()
         self._ready = asyncio.Event()
         self._unusable = ""
-        """Why nothing is recorded."""
+        """The reason why the recorder cannot record; empty if it can."""
 
     async def start(self) -> None:
         blocks = Blocks(load_keys(self._key_file) if self._key_file else None)

@@ -197,7 +197,7 @@ class Segment:
             first = self._block_of(key, first - 1)
 
     def until(self, revision: int) -> list[Committed]:
-        """The changes up to ``revision`` in the block that has it, the newest first."""
+        """The changes up to ``revision``, newest first, from only the block that contains that revision."""
         found = [change for change in self._around("first", revision) if change.revision <= revision]
         return sorted(found, key=lambda change: -change.revision)
 

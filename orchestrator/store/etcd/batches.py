@@ -16,7 +16,7 @@ IN_ORDER = 16
 """Up to this many changes are made one after the other, so that revisions follow their order. More run in parallel."""
 SIDE_BY_SIDE = 32
 MAX_TRIES = 100
-"""Attempts for a key that others change faster than it can be read and written. Then the client gets a conflict."""
+"""The most attempts to write a key that other writers keep changing. After that the client gets a conflict."""
 
 
 class Batches:

@@ -13,9 +13,9 @@ import httptools
 
 CONNECT_SECONDS = 2.0
 MAX_CONNECTIONS = 64
-"""Requests to one endpoint at a time. Others wait."""
+"""The most concurrent requests to one endpoint. Others wait."""
 IDLE_SECONDS = 15.0
-"""A connection that was unused for longer is not used again: a firewall may have forgotten it."""
+"""The longest idle time after which a connection is still reused. A firewall may have dropped an older one."""
 REQUEST = b"POST %s%s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
 
 

@@ -26,7 +26,7 @@ class Mirror:
         self._numbers = itertools.count()
 
     def begin(self, revision: int, values: list[Value]) -> None:
-        """Starts again at ``revision``, with no history before it."""
+        """Resets the mirror to ``values`` at ``revision``, with no earlier history."""
         self.machine = Machine()
         self.machine.history = History(self.machine.live, revision)
         self.machine.restore(values)

@@ -78,29 +78,29 @@ from orchestrator.store.watch import Watches, by_mail
 START_SECONDS = 10.0
 """How long to wait for the first answer of etcd before the start fails."""
 PAGE = 1_000
-"""Keys read at a time while the mirror is filled."""
+"""The number of keys read from etcd at a time while the mirror is filled."""
 REQUEST_LEASE_SECONDS = 60
 """How long the replies to requests that may be retried are stored. A new lease is taken after half of it."""
 HELD_EVENTS = 1_024
-"""Events that may be held back until the writes that caused them are answered."""
+"""The most watch events that may be held back until the writes that caused them are answered."""
 
 T = TypeVar("T")
 
 
 class _Again(Tell):
-    """Time to resend the frames that the mailboxes of watchers did not accept."""
+    """A timer message: resend the frames that the mailboxes of watchers did not accept."""
 
 
 class _Progress(Tell):
-    """Time to send progress frames."""
+    """A timer message: send progress frames to the watchers."""
 
 
 class _CompactNow(Tell):
-    """Time to compact the history."""
+    """A timer message: compact the history."""
 
 
 class _RenewLease(Tell):
-    """Time for a new lease for stored replies."""
+    """A timer message: take a new etcd lease for the stored replies to requests that may be retried."""
 
 
 class EtcdStore(Actor):

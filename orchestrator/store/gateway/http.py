@@ -16,7 +16,7 @@ MAX_BODY_BYTES = 8 << 20
 """etcd accepts requests of 1.5 MiB. This leaves room for base64 and a batch of values."""
 MAX_HEADER_BYTES = 64 << 10
 MAX_PIPELINED = 64
-"""Requests of one connection that may wait behind the current one before reading stops."""
+"""The most requests of one connection that may wait behind the current one before reading stops."""
 REASONS = {
     200: b"OK",
     400: b"Bad Request",
@@ -184,7 +184,7 @@ class Connection(asyncio.Protocol):
             if self._paused and self._transport is not None:
                 self._paused = False
                 self._transport.resume_reading()
-            # Not called directly: a hundred waiting requests would nest a hundred calls.
+            # ``_serve`` is scheduled, not called: a hundred waiting requests would nest a hundred calls.
             self._serving = self._waiting.popleft()
             asyncio.get_running_loop().call_soon(self._serve, self._serving)
 

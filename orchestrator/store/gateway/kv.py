@@ -42,7 +42,7 @@ from orchestrator.store.protocol import (
 SORT_ORDERS = ("NONE", "ASCEND", "DESCEND")
 SORT_TARGETS = ("KEY", "VERSION", "CREATE", "MOD", "VALUE")
 MAX_BATCH = 512
-"""Puts in one batch. This limits how long the store is busy with it."""
+"""The most puts in one batch. This limits how long the store is busy with a batch."""
 PUMPS = 2
 """The maximum number of pending batches: one is being written to disk, and the other waits behind it."""
 OVERLAP = 32

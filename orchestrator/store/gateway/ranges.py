@@ -32,7 +32,7 @@ class Span(msgspec.Struct, frozen=True):
 
     @property
     def before(self) -> str:
-        """The end of the range for the store; "" if it is the end of the prefix."""
+        """The exclusive end, as ``Range.before`` takes it; "" if the range extends to the last key with ``prefix``."""
         prefix = self.prefix
         return "" if prefix and self.end == _past(prefix) else self.end
 

@@ -277,7 +277,7 @@ def _stands(relation: str, sign: int) -> bool:
 
 
 def plain(request: TxnRequest) -> bool:
-    """Whether a transaction of the store can express this one."""
+    """Whether the etcd transaction ``request`` can be run as a single transaction of the store."""
     if any(one.range_end or TARGETS[number_of(one.target, TARGETS, "target")] == "VALUE" for one in request.compare):
         return False
     return all(_plain_branch(branch) for branch in (request.success, request.failure))

@@ -31,7 +31,7 @@ from orchestrator.store.protocol import (
 )
 
 CREDIT = 16
-"""Frames that the store may send before the client has received them."""
+"""The number of watch frames that the store may send before the client has received them."""
 FILTERS = ("NOPUT", "NODELETE")
 
 
@@ -44,7 +44,7 @@ class Stream:
         self.watch = 0
         """The store's number for the watch; 0 until it has answered."""
         self.owed = 0
-        """Frames for which to grant credit once the client has received what was written."""
+        """The number of frames for which to grant credit once the client has received what was written."""
         self.number = create.watch_id
         self.previous = create.prev_kv
         self.progress = create.progress_notify
