@@ -31,8 +31,10 @@ COLLECTIONS = (Verb.LIST, Verb.WATCH, Verb.DELETECOLLECTION)
 
 
 class Authorizer:
-    """``enabled`` False allows everything. ``feed`` knows which objects the pods of a node need; without it nodes that
-    connect over HTTPS get none of them.
+    """Authorizes requests; if ``enabled`` is false, it allows everything.
+
+    ``feed`` knows which objects the pods of a node need. Without it, nodes that connect over HTTPS are denied those
+    objects.
     """
 
     def __init__(self, rbac: Rbac, *, enabled: bool, feed: Feed | None = None) -> None:
@@ -40,7 +42,7 @@ class Authorizer:
         self.enabled = enabled
         self._feed = feed
         self.chain: Chain | None = None
-        """Decides about callers over HTTPS; None: the node authorizer and RBAC do."""
+        """The configured authorizers for callers over HTTPS; None means the node authorizer and RBAC."""
 
     def allows(self, who: Identity, asked: Attributes) -> str | None:
         """The reason why the request is allowed, or None. If ``waits(who)`` is true, call ``prepare`` first."""
@@ -157,10 +159,11 @@ def attributes_of_target(verb: str, target: Target) -> Attributes:
 
 
 def selecting(asked: Attributes, text: str) -> Attributes:
-    """``asked`` with a field selector. A list or watch of one name is a request for the object of that name."""
+    """Adds the field selector ``text`` to ``asked``. A list or watch that selects one name is authorized by that
+    name."""
     try:
         exact = parse_fields(text).exact()
-    except SelectorError:  # the handler refuses the request
+    except SelectorError:  # the verb's handler reports the invalid selector later
         return asked
     change = partial(msgspec.structs.replace, asked, fields=tuple(exact.items()))
     name = exact.get("metadata.name", "")

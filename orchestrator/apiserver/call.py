@@ -26,7 +26,7 @@ MANAGERS = (
 )
 """Field managers of the cluster's own components, by the prefix of the user name."""
 MAX_USERS = 4096
-"""User names whose field manager is remembered."""
+"""The most user names whose field manager is cached."""
 
 
 class Call:
@@ -81,7 +81,7 @@ class Call:
         return call
 
     def with_options(self, options: Options) -> None:
-        """Replace the options of the query. ``options`` also has those of the body."""
+        """Replace the options from the query with ``options``, which also include those from the request body."""
         self.request = msgspec.structs.replace(self.request, options=options)
         self.options = options
 

@@ -62,7 +62,7 @@ class ServerConfig:
     token_webhook: tuple[Service, float] | None = None
     """The webhook that authenticates bearer tokens, and the number of seconds for which its answers are cached."""
     authorizers: Authorizers | None = None
-    """Who decides about callers over HTTPS; None: the node authorizer and RBAC."""
+    """The authorizers for callers over HTTPS; None means the node authorizer and RBAC."""
     authorization_file: str = ""
     """The file that ``authorizers`` was read from. The server reloads it when it changes."""
     bootstrap_tokens: bool = True
@@ -78,7 +78,7 @@ class ServerConfig:
     several: bool = False
     """Whether other API servers may serve the same store."""
     seats: int = 600
-    """Requests over HTTPS that run at the same time, which priority levels share. 0: without flow control."""
+    """The limit on concurrent HTTPS requests, which the priority levels share. 0 disables flow control."""
     event_ttl_seconds: float = 3600.0
     authorize: bool = True
     front_proxy: FrontProxy | None = None

@@ -16,7 +16,7 @@ Handler = Callable[[Call], Awaitable[Response]]
 
 
 class Handlers:
-    """``by_verb`` has the handlers of any resource, ``below`` those of subresources."""
+    """Selects a request's handler. ``by_verb`` has the handlers for resources, ``below`` those for subresources."""
 
     def __init__(
         self,

@@ -11,7 +11,10 @@ T = TypeVar("T")
 
 
 def read(path: Path, kind: type[T], api_version: str) -> T:
-    """``kind`` is a class with the name of the kind. Raises ValueError, whose message names the file and the field."""
+    """Read a YAML file into the class ``kind``, which is named after the document's kind.
+
+    Raises ValueError, whose message names the file and the field.
+    """
     import yaml
 
     try:

@@ -13,10 +13,10 @@ from orchestrator.client.protocol import Identity, Origin, Target
 
 
 class Authenticated(msgspec.Struct, frozen=True, array_like=True):
-    """``identity`` None: authentication failed (401). ``status``: impersonation is forbidden (403).
+    """The result of authentication. ``identity`` is None if it failed (401).
 
-    ``impersonator``: who authenticated, if ``identity`` is impersonated. ``seconds``: how long the answer holds for
-    other requests with the same token.
+    ``status`` is the error if impersonation is forbidden (403). ``impersonator`` is the authenticated caller if
+    ``identity`` is impersonated. ``seconds`` is how long the result holds for other requests with the same token.
     """
 
     identity: Identity | None
@@ -42,10 +42,11 @@ class Authenticate(Ask[Authenticated]):
 
 
 class PastVersion(msgspec.Struct, frozen=True, array_like=True):
-    """``by``: the user or the component that wrote it. ``at``: Unix seconds; 0: not recorded.
+    """One version in the history of an object.
 
-    ``deleted``: it was deleted then, and ``object`` is what it was until then. ``cause``: the revision of the change to
-    which the writer reacted; 0: none. ``created``: the revision that created the object.
+    ``by``: the user or component that wrote the version. ``at``: when, in Unix seconds; 0 if not recorded. ``deleted``:
+    this change deleted the object, and ``object`` is its last state. ``cause``: the revision of the change to which the
+    writer reacted; 0 for none. ``created``: the revision that created the object.
     """
 
     revision: int
@@ -58,9 +59,9 @@ class PastVersion(msgspec.Struct, frozen=True, array_like=True):
 
 
 class History(msgspec.Struct, frozen=True, array_like=True):
-    """``versions`` are in order, the oldest first; or ``status`` is the error response.
+    """An object's ``versions``, the oldest first; or ``status``, the error response.
 
-    ``next``: there may be older ones before this revision; 0: there are none.
+    Older versions may exist before the revision ``next``; 0 means that there are none.
     """
 
     versions: list[PastVersion] = []
@@ -94,7 +95,7 @@ class PastChange(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Timeline(msgspec.Struct, frozen=True, array_like=True):
-    """``changes`` are in order, the newest first. ``next``: there may be older ones before this revision; 0: none."""
+    """``changes`` has the newest first. Older changes may exist before the revision ``next``; 0 means none do."""
 
     changes: list[PastChange]
     next: int = 0
@@ -103,8 +104,8 @@ class Timeline(msgspec.Struct, frozen=True, array_like=True):
 class ReadTimeline(Ask[Timeline]):
     """Read the newest ``limit`` changes between the revisions ``after`` and ``before`` (0: now), both excluded.
 
-    Only those of objects that ``identity`` may read. ``namespace`` "": of all objects. ``components`` False: without
-    what controllers, the scheduler and kubelets wrote.
+    The reply covers only objects that ``identity`` may read. An empty ``namespace`` selects all objects. If
+    ``components`` is false, the writes of controllers, the scheduler and kubelets are left out.
     """
 
     identity: Identity

@@ -15,10 +15,10 @@ from orchestrator.apiserver.rbac import SUPERUSERS
 from orchestrator.client.protocol import Identity, Verb
 
 MAX_RUNNING = 600
-"""Concurrent requests of all users (upstream: 400 reading and 200 mutating)."""
+"""The most concurrent requests of all users together (upstream: 400 reading and 200 mutating)."""
 MAX_RUNNING_PER_USER = 200
 MAX_WAITING_PER_USER = 2000
-"""Queued requests of one user."""
+"""The most requests of one user that may wait in the queue."""
 
 
 class Slot(Protocol):

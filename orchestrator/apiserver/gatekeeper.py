@@ -26,8 +26,8 @@ TOKEN_SECONDS = 10.0
 
 
 class Gatekeeper:
-    """``anonymous``: whether requests without credentials are served, as ``system:anonymous``; with ``open_paths`` only
-    on these."""
+    """If ``anonymous`` is true, requests without credentials are served as ``system:anonymous``. ``open_paths``, if
+    given, limits anonymous access to those paths."""
 
     def __init__(
         self,

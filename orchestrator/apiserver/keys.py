@@ -10,7 +10,7 @@ from functools import lru_cache
 
 CORE = "core"
 MAX_PREFIXES = 1024
-"""Cached prefixes; more than a cluster has resources."""
+"""The most key prefixes that are cached. A cluster has fewer resources than this."""
 
 SHARED_STORAGE = {("events.k8s.io", "events"): (CORE, "events")}
 """Resources that are stored as another resource."""

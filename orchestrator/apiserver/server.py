@@ -246,7 +246,7 @@ class ApiServer(Actor):
         )
 
     def _write_path(self, authorizer: Authorizer, allocator: Allocator) -> Stages:
-        """The parts of ``writes``."""
+        """Build the components of the write path (the package ``writes``)."""
         context, config, storage, mirror = self.context, self._config, self._storage, self._mirror
         known = Known()
         leases = EventLeases(config.event_ttl_seconds)
@@ -276,11 +276,11 @@ class ApiServer(Actor):
         return stages
 
     def _handlers(self, stages: Stages, authenticator: Authenticator, authorizer: Authorizer) -> Handlers:
-        """The handlers of all other requests, each with the few things that it uses."""
+        """Build the handlers of the requests that write no object of their own."""
         storage, kinds, requests, audiences = self._storage, self._kinds, self._requests, self._config.audiences
 
         def reads(handler: Callable[..., Awaitable[Response]], *more: Any) -> Handler:
-            """``handler`` gets the storage, ``more`` and the request."""
+            """Wrap a read handler, so that it is called with the storage, the arguments ``more`` and the request."""
             return lambda call: handler(
                 reader(self._at(call.options.at) if call.options.at else storage, self._converter, call.resource),
                 *more,

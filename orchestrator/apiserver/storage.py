@@ -58,7 +58,7 @@ class Storage:
         return self._store
 
     async def converted(self, values: Sequence[Value]) -> Sequence[Value]:
-        """Values of a watch, as a read would show them."""
+        """Convert values from a watch as a read would convert them. This base class returns them unchanged."""
         return values
 
     async def get(self, keys: Sequence[str], revision: int = 0) -> GetReply:
@@ -142,7 +142,7 @@ def refusal(refused: Refused) -> errors.StatusError:
 
 
 def revisions_of(refused: Refused) -> tuple[int, int]:
-    """The requested and the current revision, or zeros where the store does not name them."""
+    """The requested and the current revision in a refusal of the store; zeros if it does not name them."""
     detail = refused.detail
     if isinstance(detail, Mapping):
         return int(detail.get("asked", 0)), int(detail.get("current", 0))

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 ALGORITHMS = {"P-256": "ES256", "P-384": "ES384", "P-521": "ES512"}
 """The signature algorithm for each curve of the key."""
 MAX_VERIFIED = 4096
-"""Tokens whose claims are kept, about 1 KB each; a full cache is cleared."""
+"""The most verified tokens whose claims are cached, about 1 KB each; a full cache is cleared."""
 
 
 class InvalidToken(Exception):
@@ -128,7 +128,7 @@ class Tokens:
         return claims
 
     def _verify(self, token: str) -> tuple[Claims, float, float]:
-        """The claims, and the lifetime."""
+        """Verify the token's signature and issuer. Returns its claims, and its ``nbf`` and ``exp`` times."""
         import jwt
 
         options: Any = {"verify_aud": False, "verify_exp": False, "verify_nbf": False, "verify_iat": False}

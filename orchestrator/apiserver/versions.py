@@ -132,7 +132,8 @@ def _cpu_metric(value: Object, word: str) -> Object:
 
 
 def _take_cpu(metrics: list[Object], word: str) -> tuple[int | None, list[Object]]:
-    """The CPU utilization, for which v1 has a field, and the remaining metrics."""
+    """Split an autoscaler's metrics into the CPU utilization, for which ``autoscaling/v1`` has a field, and the
+    rest."""
     percent, rest = None, []
     for metric in metrics:
         resource = metric.get("resource") or {}

@@ -15,7 +15,7 @@ POD_SECURITY = "pod-security.admission.config.k8s.io/v1"
 
 
 class Plugin(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """``configuration`` may stand in a file of its own, at ``path``."""
+    """One plugin's settings: inline in ``configuration``, or in a separate file at ``path``."""
 
     name: str
     path: str = ""
@@ -33,7 +33,8 @@ class Exemptions(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
 
 
 class PodSecurityConfiguration(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """``defaults`` has a level for each mode, and its version as in ``enforce-version``."""
+    """PodSecurity's settings. ``defaults`` gives each mode's level (key ``enforce``) and version
+    (``enforce-version``)."""
 
     defaults: dict[str, str] = {}
     exemptions: Exemptions = Exemptions()

@@ -59,8 +59,8 @@ class Plugin(msgspec.Struct, frozen=True):
     """Says whether a mutating ``outside`` plugin runs a second time, after the built-in plugins have seen the changes
     of the external services. None means never."""
     concerns_alike: Handles = lambda operation, resource, subresource: False
-    """Whether ``concerns`` depends, for such requests, on nothing but the new object and mirrored objects. Then
-    ``writes.cache`` may be used for the writes that stay in the queue."""
+    """Says, for an operation, resource and subresource, whether ``concerns`` depends only on the new object and on
+    mirrored objects. If so, ``writes.cache`` may be used for the writes that stay in the queue."""
     versions: Callable[[Write], Iterable[Resource]] | None = None
     """Returns the resources that a validating plugin's rules match. Their versions may differ from the requested
     one."""

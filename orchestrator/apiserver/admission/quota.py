@@ -19,7 +19,7 @@ from orchestrator.apiserver.writes.write import Write
 from orchestrator.store.protocol import Change
 
 MAX_CHARGES = 8
-"""Attempts to update a quota's status before the write is refused as a conflict."""
+"""The most attempts to update a quota's status before the write is refused as a conflict."""
 
 Commit = Callable[[Sequence[Change]], Awaitable[bool]]
 """Commits changes and returns whether all succeeded. If not, the mirror has the current objects (``writes.commit``)."""
@@ -104,7 +104,7 @@ def _added(write: Write, quota: Object) -> Usage:
 
 
 def _charged(quota: Object, used: Usage) -> Change:
-    """The quota with a new status, on the condition that it has not changed."""
+    """The store change that sets a quota's ``status.used``, conditional on the quota's resourceVersion."""
     metadata = quota["metadata"]
     status = (quota.get("status") or {}) | {"hard": _hard(quota)}
     status["used"] = {name: str(value) for name, value in used.items()}

@@ -11,8 +11,8 @@ from orchestrator.apiserver.writes.write import Write
 
 MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"
 TOKEN_SECONDS = 3607
-"""The same unusual value as in Kubernetes: it distinguishes tokens that admission added from those that a user
-requested."""
+"""The lifetime of a mounted token. Kubernetes uses the same unusual value to tell tokens that admission added from
+tokens that a user requested."""
 MIRROR = "kubernetes.io/config.mirror"
 _ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 
@@ -46,7 +46,7 @@ def _mounts(spec: Object, account: Object) -> bool:
 
 
 def volume_name(namespace: str, account: str) -> str:
-    """The name depends on the account alone, so that the pods of one template have equal specs."""
+    """The token volume's name. It depends only on the account, so that the pods of one template have equal specs."""
     digest = hashlib.sha256(f"{namespace}/{account}".encode()).digest()
     return "kube-api-access-" + "".join(_ALPHABET[byte % len(_ALPHABET)] for byte in digest[:5])
 

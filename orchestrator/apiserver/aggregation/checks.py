@@ -31,7 +31,7 @@ class Checked(NamedTuple):
 
 
 async def check(server: ServedBy, service: Object | None, endpoints: Endpoints, proxy: FrontProxy | None) -> Checked:
-    """``service``: the Service of the server, or None if it does not exist."""
+    """Check whether an aggregated API server is available. ``service`` is its Service; None if that is missing."""
     import aiohttp
 
     place = f"service/{server.service} in {quote(server.namespace)}"

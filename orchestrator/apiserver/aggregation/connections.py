@@ -46,7 +46,7 @@ def with_identity(headers: CIMultiDict[str], who: Identity) -> CIMultiDict[str]:
 
 @lru_cache(MAX_CONTEXTS)
 def tls_context(authorities: bytes, insecure: bool, proxy: FrontProxy | None) -> ssl.SSLContext:
-    """For connections to a server with a certificate of ``authorities``. Raises ``CallFailed``."""
+    """The TLS context for an aggregated API server, trusting the CAs in ``authorities``. Raises ``CallFailed``."""
     context = new_tls_context(b"" if insecure else authorities)
     if insecure:
         context.check_hostname = False

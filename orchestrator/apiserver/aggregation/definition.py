@@ -40,7 +40,7 @@ class ServedBy(msgspec.Struct, frozen=True, array_like=True):
 
 
 class AggregatedApi(msgspec.Struct, frozen=True, array_like=True):
-    """``resources``: the entries for aggregated discovery. ``available`` False: the server does not answer."""
+    """One aggregated API. ``resources`` has its discovery entries; ``available`` says whether its server answers."""
 
     group: str
     version: str

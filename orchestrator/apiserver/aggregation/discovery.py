@@ -35,7 +35,8 @@ class ResourceList(msgspec.Struct, rename="camel"):
 
 
 def resources_of(listed: ResourceList) -> list[Object]:
-    """The entries for aggregated discovery. A subresource whose resource is not listed gets one without verbs."""
+    """Converts an ``APIResourceList`` to entries for aggregated discovery. If only a subresource is listed, its parent
+    resource gets an entry without verbs."""
     group, _, version = listed.group_version.rpartition("/")
     found: dict[str, Object] = {}
     for each in listed.resources or ():
@@ -56,7 +57,7 @@ def resources_of(listed: ResourceList) -> list[Object]:
 
 
 def with_groups(groups: Iterable[Object], apis: Collection[AggregatedApi]) -> list[Object]:
-    """The groups of an ``APIGroupList`` with the available aggregated ones."""
+    """Adds the available aggregated APIs to the groups of an ``APIGroupList``."""
     named = {group["name"]: group for group in groups}
     for api in apis:
         if api.available:

@@ -14,7 +14,7 @@ from orchestrator.apiserver.http.plain import Document, tag_of
 
 
 def with_apis(path: str, document: Document | None, apis: Collection[AggregatedApi]) -> Document | None:
-    """The document of this server at ``path`` with ``apis``; unchanged if they do not belong there."""
+    """Adds the aggregated ``apis`` to this server's document for ``path``, if that document lists such APIs."""
     match path.strip("/").split("/"):
         case ["apis"]:
             assert document is not None

@@ -42,7 +42,7 @@ def configuration(client_ca: str, proxy: FrontProxy | None) -> dict[str, str]:
 
 
 def merged(held: Object, wanted: dict[str, str]) -> Object | None:
-    """The ConfigMap with ``wanted``, and with the authorities of other API servers; None if nothing changes."""
+    """Merges the data ``wanted`` into the ConfigMap ``held``, keeping its existing CAs; None if nothing changes."""
     data = dict(held.get("data") or {})
     for name, text in wanted.items():
         before = data.get(name, "")

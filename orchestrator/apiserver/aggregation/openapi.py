@@ -37,7 +37,8 @@ class Descriptions:
         """The last merged document, in JSON and in protobuf, with the inputs from which it was merged."""
 
     async def merged(self, own: Document, accept: str, apis: Collection[AggregatedApi]) -> Document:
-        """``own``, this server's document in JSON, with the paths and types of ``apis``."""
+        """This server's OpenAPI document (``own``, in JSON), merged with the paths and types of the available
+        ``apis``."""
         available = [api for api in apis if api.available]
         others = [await self._of(api) for api in available]
         source, protobuf = (own.etag, others), wants_protobuf(accept)

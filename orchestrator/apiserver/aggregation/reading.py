@@ -55,7 +55,7 @@ async def read(
 
 
 def path_of(target: Target) -> str:
-    """The URL path of ``target``. ``*`` as a name stands for all objects, and stays."""
+    """The URL path of ``target``. The name ``*`` stands for all objects and is not escaped."""
     parts = ["apis", target.group, target.version]
     if target.namespace:
         parts += ["namespaces", target.namespace]

@@ -40,7 +40,10 @@ Submit = Callable[[ApiRequest], Awaitable[Response]]
 
 
 class Servers:
-    """One per ``ApiServer``. ``changed`` is called when the discovery documents change, ``submit`` serves a request."""
+    """Tracks the aggregated API servers of one ``ApiServer``.
+
+    ``changed`` is called when the discovery documents change. ``submit`` serves an API request.
+    """
 
     def __init__(
         self,

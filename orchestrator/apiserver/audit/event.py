@@ -16,11 +16,11 @@ from orchestrator.apiserver.rbac import Attributes
 from orchestrator.client.protocol import Identity, Origin, Response
 
 MAX_AGENT = 1024
-"""Characters of a user agent that are kept."""
+"""The most characters of a user agent that an audit event records."""
 
 
 class Record(msgspec.Struct, eq=False):
-    """A request whose events are recorded. ``wanted`` has the level that its rule demands."""
+    """A request that is audited. ``wanted`` has the audit level that the policy demands for it."""
 
     wanted: Recorded
     who: Identity | None

@@ -18,7 +18,7 @@ from actors.log import Log
 from orchestrator.apiserver.audit.settings import LogSettings
 
 BUFFERED = 10_000
-"""Events that may wait for the thread. More are dropped, and their number is logged."""
+"""The most events that may wait for the writer thread. More are dropped, and their number is logged."""
 COMPLAIN_SECONDS = 60.0
 """The minimum time between two log entries about the same error."""
 DAY_SECONDS = 86_400
@@ -136,7 +136,7 @@ class File:
                 path.unlink(missing_ok=True)
 
     def _old(self) -> dict[float, Path]:
-        """The files of earlier rotations by their time."""
+        """The rotated log files, by the timestamp in their names."""
         found = {}
         for path in self._path.parent.glob(f"{self._path.stem}-*"):
             name = path.name.removesuffix(".gz").removesuffix(self._path.suffix)

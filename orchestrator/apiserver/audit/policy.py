@@ -34,7 +34,7 @@ class Recorded(msgspec.Struct, frozen=True):
 
     level: Level
     omitted: frozenset[str] = frozenset()
-    """Stages without an event."""
+    """The request stages for which no audit event is written."""
     managed_fields: bool = True
 
 
@@ -42,7 +42,7 @@ NOTHING = Recorded(Level.None_)
 
 
 class Resources(msgspec.Struct, frozen=True):
-    """Resources of one API group; "*" is every group. Without ``resources`` all of them."""
+    """Resources of one API group; "*" is every group. Empty ``resources`` matches all resources of the group."""
 
     group: str = ""
     resources: tuple[str, ...] = ()

@@ -28,7 +28,7 @@ class WebhookSettings:
 
     service: Service
     buffer_size: int = 10_000
-    """Events that may wait. More are dropped, and their number is logged."""
+    """The most events that may wait to be sent. More are dropped, and their number is logged."""
     max_size: int = 400
     """The number of events in a batch."""
     max_wait_seconds: float = 30.0

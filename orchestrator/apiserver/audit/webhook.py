@@ -12,7 +12,7 @@ from orchestrator.apiserver.audit.settings import WebhookSettings
 from orchestrator.apiserver.outbound import CallError, Outbound
 
 TRIES = 5
-"""How often a batch is sent before its events are dropped."""
+"""The most attempts to send a batch before its events are dropped."""
 BACKOFF_FACTOR = 1.5
 TIMEOUT_SECONDS = 30.0
 LAST_SECONDS = 2.0
@@ -23,7 +23,7 @@ HEAD, TAIL = b'{"kind":"EventList","apiVersion":"audit.k8s.io/v1","metadata":{},
 
 
 class AuditWebhook:
-    """Its task sends one batch after the other, so that the events arrive in their order."""
+    """Sends audit events to the webhook, one batch at a time, so that they arrive in order."""
 
     def __init__(self, settings: WebhookSettings, outbound: Outbound, context: Context) -> None:
         self._settings = settings
@@ -106,7 +106,7 @@ class AuditWebhook:
 
 
 def _body(lines: Sequence[Line]) -> tuple[bytes, int]:
-    """A request with as many of the events as fit, and their number."""
+    """Returns a request body with as many of the events as fit, and the number of events in it."""
     events, size = [], 0
     for line in lines:
         events.append(line().rstrip())

@@ -53,7 +53,7 @@ class UserRule(Part, frozen=True):
 
 
 class Mapping(Part, frozen=True):
-    """A claim, or an expression over all of them. ``prefix`` is added to the values of a claim."""
+    """Takes a user attribute from one claim, whose values get ``prefix``, or from a CEL expression over all claims."""
 
     claim: str = ""
     expression: str = ""

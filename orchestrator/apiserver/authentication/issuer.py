@@ -104,7 +104,7 @@ class JwtIssuer:
 
 
 def _verified(token: str, key: dict[str, Any], algorithm: str) -> dict[str, Any] | None:
-    """The claims, if ``key`` signed them."""
+    """The token's claims; None unless ``key`` signed the token."""
     import jwt
 
     checks: Any = dict.fromkeys(("verify_aud", "verify_exp", "verify_nbf", "verify_iat"), False)

@@ -14,7 +14,7 @@ from orchestrator.apiserver.service import Service
 from orchestrator.client.protocol import Identity
 
 MAX_ANSWERS = 4096
-"""Answers that are kept; the oldest are dropped."""
+"""The most webhook answers that are cached; the oldest are dropped."""
 TIMEOUT_SECONDS = 30.0
 
 

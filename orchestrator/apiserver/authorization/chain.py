@@ -16,7 +16,7 @@ Decide = Callable[[Identity, Attributes], str | None]
 
 
 class Chain:
-    """``built_in`` has the deciders of the modes ``Node`` and ``RBAC``."""
+    """The configured authorizers in order. ``built_in`` has the functions for the modes ``Node`` and ``RBAC``."""
 
     def __init__(
         self, authorizers: Authorizers, built_in: Mapping[str, Decide], outbound: Outbound, clock: Clock

@@ -20,7 +20,7 @@ from orchestrator.apiserver.rbac import Attributes
 from orchestrator.client.protocol import Identity
 
 MAX_ANSWERS = 8192
-"""Answers that are kept; the oldest are dropped."""
+"""The most webhook answers that are cached; the oldest are dropped."""
 
 log = Log(name="orchestrator.authorization")
 
@@ -69,7 +69,7 @@ class WebhookAuthorizer:
         return opinion
 
     async def _answer(self, spec: Object) -> tuple[float, Opinion]:
-        """The opinion, and for how many seconds it holds."""
+        """Returns for how many seconds the webhook's decision may be cached, and the decision."""
         its = self._asked
         failed = 0.0, Opinion(False if its.denies_on_failure else None)
         verdicts = [condition.evaluate(spec) for condition in its.conditions]

@@ -10,7 +10,7 @@ from orchestrator.store.protocol import Change, Value
 
 FLOW = "flowcontrol.apiserver.k8s.io/v1"
 AUTO_UPDATE = "apf.kubernetes.io/autoupdate-spec"
-"""While this annotation is "true", the server keeps the spec at the default of its version."""
+"""While this annotation is "true", the server resets the object's spec to the default of the running release."""
 
 LEVELS: tuple[tuple[str, int, int, int, int], ...] = (
     ("leader-election", 10, 0, 16, 4),

@@ -96,7 +96,7 @@ def api_service(config: ServerConfig) -> list[Object]:
 
 
 def auth_config(data: dict[str, str]) -> Object:
-    """Tells other API servers by which certificates they recognize clients and this server."""
+    """The ConfigMap that tells aggregated API servers which CAs sign the certificates of clients and of this server."""
     meta = {"name": AUTH_CONFIG, "namespace": "kube-system"}
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data}
 

@@ -24,7 +24,7 @@ from orchestrator.store.protocol import Value
 TIMEOUT_SECONDS = 30
 """How long one call may take, as in Kubernetes."""
 MAX_OBJECTS = 500
-"""Objects in one review. Longer lists are converted by several."""
+"""The most objects in one ConversionReview. Longer lists are split over several reviews."""
 MAX_REVIEW_BYTES = 4 * 1024 * 1024
 """The maximum JSON size of the objects in one review; a larger object is sent alone. The client refuses answers of 16
 MiB."""

@@ -24,7 +24,7 @@ def reader(storage: Storage, converter: Converter, resource: Resource) -> Storag
 
 
 class ConvertedStorage(Storage):
-    """Reads objects of ``resource`` in its version."""
+    """A ``Storage`` that converts the objects it reads to the version of ``resource``."""
 
     converts = True
 

@@ -21,7 +21,7 @@ SCHEMAS, LEVELS = "flowschemas", "prioritylevelconfigurations"
 CATCH_ALL = "catch-all"
 MISSING = "but there is no such object"
 MAX_CHOICES = 16_384
-"""Cached choices of a schema; a full cache is cleared."""
+"""The most cached results of matching requests to FlowSchemas; a full cache is cleared."""
 
 
 class Ticket:

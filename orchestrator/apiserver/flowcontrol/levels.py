@@ -50,7 +50,7 @@ class Level:
         """How many requests may wait in one queue."""
         self.queues: list[Queue] = []
         self.waiting = 0
-        """Requests in the queues, those that gave up included."""
+        """The number of requests in the queues, including those that have stopped waiting."""
         self.dispatched = 0
         self.rejected = 0
         self.served = 0.0

@@ -21,7 +21,8 @@ LINGER_SECONDS = 1.0
 
 
 class Definitions:
-    """Follows the API server's definitions: for each request that needs them, and while custom kinds are watched."""
+    """The door's copy of the catalog of resources. It is refreshed from the API server for each request that needs it,
+    and continuously while custom kinds are watched."""
 
     def __init__(self, context: Context, api: Ref[Any]) -> None:
         self._context = context

@@ -461,7 +461,7 @@ class HttpDoor(Actor):
 
 
 REPLACEABLE = frozenset(("metrics.k8s.io",))
-"""Built-in groups that another server may serve instead: metrics-server registers itself for this one."""
+"""Built-in API groups that an aggregated API server, such as metrics-server, may take over."""
 STREAMED = frozenset(("log", "exec", "attach", "portforward"))
 ISSUER = {"/openid/v1/jwks": "jwks", "/.well-known/openid-configuration": "openid"}
 

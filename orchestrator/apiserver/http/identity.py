@@ -17,7 +17,7 @@ from orchestrator.apiserver.http.visit import CURRENT
 from orchestrator.client.protocol import Identity
 
 MAX_TOKENS = 4096
-"""Tokens that are remembered; all are forgotten when there are more."""
+"""The most verified tokens that are cached; a full cache is cleared."""
 
 
 class Callers:

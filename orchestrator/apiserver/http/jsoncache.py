@@ -30,7 +30,8 @@ EMPTY_BYTES = 2
 
 _entries = msgspec.msgpack.Decoder(list[msgspec.Raw] | None).decode
 _PLAIN_KEYS = re.compile(rb'k:\{(?:"[^"\\ !]*":"[^"\\ !]*",?)+\}').findall
-"""Keys of list elements whose order as text is their order by value: no numbers, escapes or characters below ``"``."""
+"""Finds the ``k:{...}`` keys of managed fields that sort the same as text and by value. Such keys have no numbers,
+escapes or characters below ``"``."""
 
 ASCII_ESCAPES = ((b"<", b"\\u003c"), (b">", b"\\u003e"), (b"&", b"\\u0026"))
 GO_ESCAPES = (
@@ -82,7 +83,7 @@ def to_json(encoded: Encoded) -> bytes:
 
 
 def metadata_json(encoded: Encoded) -> bytes:
-    """The metadata with the revision. Clients compare its bytes with those in other forms of the object."""
+    """The metadata as JSON, with ``resourceVersion``. Clients compare these bytes across forms of the object."""
     metadata = _of_metadata(encoded.metadata)
     if not encoded.revision:
         return metadata

@@ -58,7 +58,7 @@ class ListCache:
 
 
 def _size(key: Key, kept: Kept) -> int:
-    """The key counts too, because clients choose the length of selectors."""
+    """The size of a cache entry in bytes. It includes the key, because clients can send long selectors."""
     return len(kept.items) + len(msgspec.msgpack.encode(key))
 
 

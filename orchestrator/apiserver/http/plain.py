@@ -39,7 +39,7 @@ def tag_of(body: bytes) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Kept:
-    """The documents of a catalog that were made at one generation of it, by name."""
+    """The cached API documents, by name, for one generation of the catalog of resources."""
 
     generation: int
     documents: dict[str, Document]

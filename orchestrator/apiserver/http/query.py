@@ -32,7 +32,7 @@ def integer(text: str) -> int:
 
 
 def positive(text: str) -> int:
-    """A limit; a negative one means no limit (0)."""
+    """Parse a limit. A negative value becomes 0, which means no limit."""
     return max(integer(text), 0)
 
 

@@ -23,7 +23,7 @@ from orchestrator.client.protocol import ApiRequest, Identity, Origin, Request, 
 from orchestrator.forwarding.headers import upgrade_of
 
 CURRENT: ContextVar[Visit | None] = ContextVar("visit", default=None)
-"""The visit of the request that the running task handles."""
+"""The audit state of the request that the running task handles."""
 OK = 200
 UNAUTHORIZED = 401
 CLIENT_GONE = 499

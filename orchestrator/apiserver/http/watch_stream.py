@@ -97,5 +97,5 @@ async def refused_watch(request: web.BaseRequest, view: View, status: Object, au
 
 
 def _lines(stream: web.StreamResponse, view: View) -> Stream:
-    """Takes lines of JSON and writes them in the format of ``view``."""
+    """Returns a stream that takes lines of JSON and writes them in the response format of ``view``."""
     return Frames(stream) if view.media.type == PROTOBUF else stream

@@ -27,7 +27,7 @@ SUBRESOURCES = {
 
 
 async def refusal(client: Client, node: str, request: web.BaseRequest) -> web.Response | None:
-    """The answer to a request that is not allowed. ``client`` is that of the kubelet."""
+    """The error response if the request is not allowed, else None. ``client`` is the kubelet's API client."""
     user = await _user(client, request)
     if user is None:
         return web.Response(status=401, text="Unauthorized")

@@ -30,7 +30,7 @@ def expose(families: Iterable[Family]) -> bytes:
 
 
 class _Collected:
-    """The part of a registry that the exposition needs."""
+    """A minimal stand-in for a ``prometheus_client`` registry: it has only ``collect``."""
 
     def __init__(self, families: Iterable[Family]) -> None:
         self._families = families

@@ -20,7 +20,7 @@ REQUEST_SECONDS = 60.0
 
 
 async def serve_images(actor: Actor, request: web.BaseRequest, kubelet: Ref[Any]) -> web.Response:
-    """GET lists them, POST loads the archive in the body, DELETE removes the one in ``name``."""
+    """GET lists the node's images, POST loads the archive in the body, DELETE removes the image given as ``name``."""
     try:
         return await _served(actor, request, kubelet)
     except Refused as refused:

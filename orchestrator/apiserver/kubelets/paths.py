@@ -36,7 +36,7 @@ REQUEST_SECONDS = 60.0
 API_SERVER = Identity("kube-apiserver-kubelet-client", (SUPERUSERS,))
 """The identity under which API objects are read here, so that the caller needs access only to the node, as upstream."""
 FLAGS = {"stdin": "input", "stdout": "output", "stderr": "error", "tty": "tty"}
-"""The query parameters of exec and attach by the names that ``pods/exec`` has for them."""
+"""Maps each query parameter of ``pods/exec`` to its name in the kubelet's exec and attach API."""
 PORTS = "port"
 
 

@@ -34,7 +34,10 @@ class _Called(Tell):
 
 
 class KubeletPort(Actor):
-    """``listener`` stays open when the actor stops. ``client`` is that of the kubelet, ``make_tls`` may take long."""
+    """Serves one kubelet's HTTPS API on the socket ``listener``, which stays open when the actor stops.
+
+    ``client`` is the kubelet's API client. ``make_tls`` builds the TLS context and may be slow.
+    """
 
     def __init__(
         self,

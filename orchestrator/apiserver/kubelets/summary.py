@@ -11,7 +11,7 @@ from orchestrator.client.node_usage import ContainerUsage, Disk, NodeUsage, PodU
 
 
 def summary(usage: NodeUsage, pods: Iterable[Object], rates: Mapping[tuple[str, str], Object]) -> Object:
-    """``rates`` are the measured pods of ``metrics.k8s.io``, by namespace and name."""
+    """Build a node's ``Summary``. ``rates`` has each pod's metrics from ``metrics.k8s.io``, by namespace and name."""
     held = {pod.uid: pod for pod in usage.pods}
     moment = rfc3339(usage.taken_at)
     listed = []

@@ -18,7 +18,7 @@ from orchestrator.apiserver.storage import Storage
 from orchestrator.store.protocol import Changes, Watch
 
 BATCH = 128
-"""Objects that are indexed before other tasks get their turn: there may be all pods of a large cluster."""
+"""The number of objects indexed before yielding to the event loop: a list may have all pods of a large cluster."""
 TAG = "nodes:"
 """The tag of each of these watches is this string followed by the watched key prefix."""
 

@@ -33,13 +33,13 @@ Place = tuple[str, str, str]
 
 
 class Relations:
-    """Objects that are absent from the index belong to no node."""
+    """The index of which nodes need which objects. An object that is not in it belongs to no node."""
 
     def __init__(self) -> None:
         self._seen: dict[str, tuple[int, int]] = {}
         """For each key the revision that the index reflects, and a hash of the spec."""
         self._nodes: dict[Place, dict[str, int]] = {}
-        """For each object its nodes, each with the number of pods there that need it."""
+        """For each object: the nodes that need it, each with the number of its pods that refer to the object."""
         self._pods: dict[str, tuple[str, tuple[Place, ...]]] = {}
         """The node of each pod, and what the pod refers to."""
         self._claims: dict[str, Place] = {}

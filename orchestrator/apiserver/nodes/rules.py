@@ -17,7 +17,7 @@ from orchestrator.apiserver.rbac import Attributes, Rule
 
 NODE_RULES = tuple(Rule.of(rule(row)) for row in NODE)
 MAX_DECISIONS = 4096
-"""Cached decisions about nodes: verbs times resources."""
+"""The cache size of ``any_node_may``, which has one entry per verb, resource and subresource."""
 READS = ("get", "list", "watch")
 LEASES = "kube-node-lease"
 

@@ -77,7 +77,7 @@ class FilteredWatch(Actor):
 
 
 def _at(value: Value, place: Value) -> Value:
-    """The content of ``value`` at the revision of ``place``."""
+    """A copy of the stored value ``place`` (key and revisions) with the content of ``value``."""
     return Value(place.key, value.parts, place.mod_revision, place.create_revision, place.version)
 
 

@@ -14,7 +14,7 @@ from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import Value, stamp_of
 
 PAGE_OF_SELECTED = 1000
-"""Keys per read while a limited list searches for matching objects."""
+"""The number of keys per store read while a list with a limit searches for objects that match its selectors."""
 
 
 async def list_objects(storage: Storage, call: Call) -> Response:

@@ -43,7 +43,7 @@ class Measurements:
         response = await list_objects(self._storage, about)
         found = await self._figures(call)
         items = [one for one in (_metrics(call, item, found) for item in response.items or ()) if one is not None]
-        # Drop the stamp, so that the list is not cached: usage changes even if the objects do not.
+        # Without a stamp the list cache skips the response: usage changes even if the objects do not.
         return msgspec.structs.replace(response, items=items, stamp=None)
 
     async def _one(self, call: Call, about: Call) -> Response:

@@ -46,7 +46,11 @@ _phased = msgspec.msgpack.Decoder(Phased).decode
 
 @dataclass(frozen=True)
 class Selection:
-    """``name``: selects a single object. ``indexed``: terms for the store's index. ``matches`` checks all others."""
+    """The parsed selectors of a request.
+
+    ``name`` selects a single object, ``indexed`` has the terms for the store's index, and ``matches`` checks all other
+    terms.
+    """
 
     resource: Resource
     labels: Selector | None = None
@@ -80,7 +84,7 @@ class Selection:
     def _fields(self, encoded: Encoded) -> dict[str, str]:
         obj = encoded.decode()
         if isinstance(self.resource, CustomResource) and self.resource.rewritten and self.resource.webhook is None:
-            # Selectable fields differ between versions, and the schema may have new defaults.
+            # Convert first: selectable fields differ between versions, and the schema may have new defaults.
             obj = self.resource.read(obj)
         metadata = obj["metadata"]
         found = {NAME: metadata["name"], NAMESPACE: metadata.get("namespace", "")}

@@ -22,7 +22,7 @@ from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import Watch
 
 Spawn = Callable[..., Awaitable[Ref[Any]]]
-"""``context.spawn`` of the server."""
+"""The type of the server's ``context.spawn``, which starts a child actor."""
 
 
 async def watch(storage: Storage, spawn: Spawn, call: Call) -> Response:

@@ -18,7 +18,7 @@ RESERVED_LOW = 256
 """The most addresses at the start of a range that are set aside for Services with an explicit IP, as upstream."""
 MIN_RESERVED = 16
 MAX_SIZE = 2**20
-"""Addresses of a network that are given out."""
+"""The most addresses of one network that the allocator uses."""
 
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network

@@ -12,7 +12,7 @@ PATH = Path("spec").child(FIELD)
 
 
 def only_ephemeral(obj: Object, old: Object) -> None:
-    """Ignore every change but that of the ephemeral containers."""
+    """Reset the spec of ``obj`` to that of ``old``, except for the ephemeral containers."""
     sent = (obj.get("spec") or {}).get(FIELD)
     spec = {key: value for key, value in old["spec"].items() if key != FIELD}
     obj["spec"] = spec | ({FIELD: sent} if sent else {})

@@ -155,7 +155,7 @@ def _take_one(pod: Object, call: Call, budget: Object | None, kinds: Catalog) ->
 
 
 def _conditions(status: Object, budget: Object, allowed: int, now: str) -> list[Object]:
-    """The conditions with ``DisruptionAllowed`` for the disruptions that are left."""
+    """The budget's conditions, with ``DisruptionAllowed`` updated for ``allowed`` remaining disruptions."""
     kind = "DisruptionAllowed"
     held: Object = next((one for one in status.get("conditions") or () if one.get("type") == kind), {})
     state = "True" if allowed > 0 else "False"

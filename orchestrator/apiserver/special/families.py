@@ -120,7 +120,7 @@ def _counted(spec: Object, before: Object, policy: str, families: Sequence[str])
 
 
 def _inferred(spec: Object, families: list[str], configured: Sequence[str]) -> list[FieldError]:
-    """Add the families of addresses that have none yet."""
+    """Append to ``families`` the IP family of each further cluster IP. Returns errors for unconfigured families."""
     addresses, errors = _addresses(spec), []
     for position, address in enumerate(addresses[len(families) :], len(families)):
         family = family_of(address)

@@ -60,7 +60,7 @@ def _address(allocator: Allocator, key: str, spec: Object, old: Object | None) -
 
 
 def _take_addresses(allocator: Allocator, key: str, spec: Object, *, fresh: bool) -> list[FieldError]:
-    """One address of each family of the Service: those that it names, and free ones for the others."""
+    """Reserve a cluster IP for each IP family of the Service: the address that its spec names, else a free one."""
     named = list(spec.get("clusterIPs") or filter(None, [spec.get("clusterIP")]))
     if named != ["None"]:
         for position, family in enumerate(spec["ipFamilies"]):

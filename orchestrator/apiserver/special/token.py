@@ -78,7 +78,7 @@ class TokenIssuer:
         return answer(request, 201)
 
     def _owned(self, call: Call, spec: Object) -> Object:
-        """The metadata with the fields that the caller's manager owns."""
+        """Metadata for the TokenRequest, with managed fields in which the caller's field manager owns ``spec``."""
         owned: Object = {"metadata": {}, "spec": spec}
         form = dataclasses.replace(call.resource, group="authentication.k8s.io", version="v1", kind="TokenRequest")
         own_by_update(self._kinds, call.about(form, call.request), None, owned)
@@ -98,7 +98,7 @@ def _check(call: Call, seconds: int) -> None:
 
 
 async def _bound(storage: Storage, call: Call, claims: Claims, reference: Object) -> Claims:
-    """The claims bound to the referenced object. Raises NotFound, Conflict for another uid, BadRequest."""
+    """Bind the token's claims to the referenced object. Raises NotFound, BadRequest, or Conflict if its uid differs."""
     kind, name, uid = reference.get("kind", ""), reference.get("name", ""), reference.get("uid", "")
     if kind not in KINDS:
         version = reference.get("apiVersion", "")

@@ -42,7 +42,7 @@ SIMULATED = "simulated:"
 
 
 class Backends:
-    """``nodes`` None: this server reaches no kubelets."""
+    """Finds the backends of ``proxy`` requests. If ``nodes`` is None, this server reaches no kubelets."""
 
     def __init__(
         self,

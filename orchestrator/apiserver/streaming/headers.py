@@ -10,7 +10,7 @@ from orchestrator.forwarding.headers import end_to_end, forwarded_for, switching
 
 CREDENTIALS = "Authorization"
 TOKEN_PROTOCOL = "base64url.bearer.authorization.k8s.io."
-"""Begins the WebSocket subprotocol in which browsers send their bearer token."""
+"""The prefix of the WebSocket subprotocol in which browsers send their bearer token."""
 CROSS_ORIGIN = tuple(f"Access-Control-Allow-{name}" for name in ("Credentials", "Headers", "Methods", "Origin"))
 """A backend must not open the API server to other origins."""
 

@@ -20,7 +20,8 @@ WINDOW_BITS = {"gzip": 31, "deflate": 15}
 
 
 class Place(NamedTuple):
-    """``prefix``: the path up to and including ``/proxy``. The hosts include the port, unless it is the default."""
+    """Rewrites links for one proxied backend. ``prefix`` is the URL path up to and including ``/proxy``. The hosts
+    include the port, unless it is the default."""
 
     prefix: str
     backend_host: str
@@ -51,7 +52,8 @@ class Place(NamedTuple):
         return "".join([*written, text[done:]])
 
     def body(self, data: bytes, encoding: str) -> bytes:
-        """``document`` for an encoded response body. Returns it unchanged if it cannot be decoded or is too large."""
+        """Rewrite the links in a response body, which may be compressed. Returns it unchanged if it cannot be decoded
+        or is too large."""
         bits = WINDOW_BITS.get(encoding)
         if bits is None:
             return self._bytes(data) if encoding in ("", "identity") else data

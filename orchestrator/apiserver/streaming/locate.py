@@ -44,7 +44,7 @@ class Locator:
         self._nodes = nodes
 
     async def locate(self, message: Locate) -> Located:
-        """The reply has a Status for what is forbidden, not found or impossible."""
+        """Find a pod's kubelet. If the request is refused or fails, the reply has the error as a Status."""
         try:
             return await self._located(message)
         except errors.StatusError as error:

@@ -48,7 +48,7 @@ class Socket(Protocol):
 async def stream_ports(
     actor: Actor, request: web.BaseRequest, located: Located, name: str = "ports"
 ) -> web.StreamResponse:
-    """``name`` is the query parameter with the ports. Only the protocol without SPDY needs it."""
+    """Serve a port-forward. ``name`` is the query parameter that lists the ports; SPDY clients do not need it."""
     if is_spdy(request):
         return await _over_spdy(actor, request, located)
     if request.headers.get("Upgrade", "").lower() != "websocket":

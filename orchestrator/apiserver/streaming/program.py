@@ -20,7 +20,8 @@ NAMES = dict(zip(FLAGS, FLAGS, strict=True))
 
 
 def connect_options(query: MultiMapping[str], kind: str) -> Object:
-    """What admission sees of a connection, without the container: the fields that are set, as in JSON."""
+    """The options object of a CONNECT request for admission, such as ``PodExecOptions``. It has only the fields that
+    are set, and no ``container``."""
     if kind == "portforward":
         ports = [int(port) for text in query.getall("ports", []) for port in text.split(",") if port.isdigit()]
         return {"ports": ports} if ports else {}

@@ -28,7 +28,7 @@ WITH_STATUS = PROTOCOLS[:2]
 OPEN_SECONDS = 30.0
 """How long the client may take to open its streams."""
 OUTPUTS = {1: "stdout", 2: "stderr"}
-"""The streams by the kubelet's channel."""
+"""The name of the SPDY stream for each output channel of the kubelet."""
 
 
 async def stream_spdy(
@@ -94,7 +94,7 @@ class Streams:
                 yield event
 
     async def _read(self) -> AsyncIterator[tuple[str, bytes, bool]]:
-        """Yields the same as ``received``; an opened stream is an event without a name."""
+        """Yields stream name, data and end flag, like ``received``. When a stream opens, it yields an empty name."""
         async for data in self._connection.received():
             for event in self._spdy.receive(data):
                 match event:

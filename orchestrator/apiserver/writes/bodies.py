@@ -120,7 +120,7 @@ def binding(body: bytes) -> tuple[bytes, list[str]] | None:
 
 
 def report(body: bytes) -> tuple[bytes, list[str]] | None:
-    """The same for the patch by which a kubelet reports the status of a pod."""
+    """A kubelet's pod status patch with its per-object strings blanked, and those strings. None: use ``take_out``."""
     try:
         found = _report(body)
     except msgspec.ValidationError:

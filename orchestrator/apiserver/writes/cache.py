@@ -35,7 +35,7 @@ from orchestrator.client.splice import cut
 from orchestrator.store.protocol import Change, Value
 
 MAX_TEMPLATES = 512
-"""Templates kept, about 4 KB each; the table is emptied when it is full."""
+"""The most templates that are cached, about 4 KB each; a full cache is cleared."""
 
 _decode = msgspec.msgpack.Decoder().decode
 _encode = msgspec.msgpack.Encoder().encode
@@ -170,11 +170,11 @@ ALIKE: dict[tuple[str, str, str, Verb], Alike] = {
         allows=_renewal,
     ),
 }
-"""The declarations by apiVersion, resource, subresource and verb."""
+"""The fields in which equal writes differ, by apiVersion, resource, subresource and verb."""
 
 
 class Template(msgspec.Struct, frozen=True, eq=False):
-    """The result of a write; a part that is None does not change."""
+    """The reusable result of a write. ``metadata``, ``status`` or ``rest`` is None if the write leaves it unchanged."""
 
     metadata: Pieces | None
     """The whole metadata of a new object; only the managed fields of a changed one."""
@@ -214,7 +214,7 @@ class EqualWrites:
         self._enabled = enabled
         self._templates: dict[Hashable, Template] = {}
         self._once: set[int] = set()
-        """Hashes of the keys that were seen once."""
+        """Hashes of the cache keys that one write has had so far. A second write with such a key makes a template."""
 
     def finish(self, write: Write) -> bool:
         """Give the write its result from the template of an equal write. Returns whether there was a template."""

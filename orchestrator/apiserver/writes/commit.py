@@ -36,7 +36,7 @@ RETRY_SECONDS = 30.0
 """How long a write without a resourceVersion is retried after conflicts. This is half of upstream's request timeout of
 one minute; the other half is left for other waits."""
 MAX_NAMES = 8
-"""Generated names that are tried, as upstream."""
+"""The most generated names that a create tries, as upstream."""
 GUARD = "ranges/services"
 """The key whose revision is that of the last write that took a cluster address or a node port."""
 UNKNOWN = -1
@@ -55,7 +55,8 @@ class Commits:
 
     @property
     def view(self) -> int:
-        """The state of the address ranges that reservations are based on now."""
+        """How many times all Services were read from the store. Address and port reservations made at an earlier count
+        are invalid."""
         return self._addresses.view
 
     def mirrors(self, resource: Resource) -> bool:
@@ -201,16 +202,16 @@ class AddressRanges:
         self._mirror = mirror
         self._prefix = resource_prefix("", "services")
         self._revision = UNKNOWN
-        """The revision of the guard up to which every Service is in the mirror."""
+        """The revision of the key ``GUARD`` up to which every Service is in the mirror."""
         self._turn = asyncio.Lock()
         self.view = 0
         """Incremented each time all Services are read from the store, which invalidates earlier reservations."""
 
     async def commit(self, views: Sequence[int], changes: Sequence[Change]) -> list[Result | None]:
-        """Commit the changes. ``views`` has the value of ``view`` at which each was prepared. A result of None means
-        that the change was not made and its write has to start again.
+        """Commit changes that take an address or a port. ``views`` has the value of ``view`` at which each was
+        prepared. A result of None means that the change was not made and its write has to start again.
 
-        Each has a transaction of its own: if Services shared a revision, a client that resumes its watch after one of
+        Each change has its own transaction: if Services shared a revision, a client that resumes its watch after one of
         them could miss the others.
         """
         async with self._turn:

@@ -17,13 +17,14 @@ from orchestrator.apimachinery.metadata import decode_lightly
 from orchestrator.store.protocol import AFTER, Change, Value
 
 MAX_VALUES = 8192
-"""Keys kept, about 2 KB each: as many as have writes under way at once. The one written longest ago goes first."""
+"""The most values that are cached, about 2 KB each: enough for all keys with writes in progress at once. The value
+written longest ago is evicted first."""
 MAX_SPECS = 2048
-"""Decoded specs kept. Pods of one template and node share one."""
+"""The most decoded specs that are cached. Pods of the same template and node share one spec."""
 MAX_SPEC_BYTES = 16 * 1024
-"""Larger specs, such as the schemas of CustomResourceDefinitions, are decoded again each time: no two are equal."""
+"""Specs above this size, such as the schemas of CustomResourceDefinitions, are not cached: no two are equal."""
 NO_FIELDS: dict[str, str] = {}
-"""Shared by all values without fields. Never written to."""
+"""The empty dict that all values without indexed fields share. It must never be changed."""
 
 
 class _Phase(msgspec.Struct):
@@ -61,7 +62,7 @@ class Known:
         self._values.pop(key, None)
 
     def wrote(self, change: Change, encoded: Encoded, revision: int) -> None:
-        """A put was committed: ``encoded`` is the whole object at ``revision``."""
+        """Update the cache after a committed put. ``encoded`` is the whole object at ``revision``."""
         known = self._values.get(change.key)
         parts = interned_at(revision, encoded.parts(), () if known is None else known.parts)
         if change.expect == 0:

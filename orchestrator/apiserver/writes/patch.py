@@ -219,7 +219,7 @@ def _report_duplicates(call: Call) -> None:
 
 
 def _configuration(call: Call, kinds: Catalog) -> Object:
-    """The body of an apply: what its manager wants to own."""
+    """The applied configuration in the body of a server-side apply: the fields that its manager wants to own."""
     body = call.body()
     if not isinstance(body, dict):
         raise errors.bad_request("the applied configuration is no object")

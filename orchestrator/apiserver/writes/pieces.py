@@ -14,7 +14,7 @@ import msgspec
 from orchestrator.client.splice import map_header
 
 Path = tuple[str | int, ...]
-"""Field names and positions in lists."""
+"""The path to a nested value, as field names and list indexes."""
 Gap = tuple[int, str]
 """The index of the string that fills a gap, and a ``%`` format for it; with "" the string is inserted unchanged."""
 ANY = "*"
@@ -24,9 +24,10 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 class Pieces:
-    """An encoded value with gaps. Every second piece is a gap, and ``gaps`` has the index of the string for each.
+    """A MessagePack template: an encoded value with gaps that ``fill`` replaces with the strings that it is given.
 
-    ``fill`` appends one derived string to its input for each entry of ``formatted`` (source index and format).
+    ``pieces`` alternates between fixed bytes and gaps. ``gaps`` has, for each gap, the index of its string. Each entry
+    of ``formatted`` (an index and a ``%`` format) derives one more string, which is numbered after the given ones.
     """
 
     __slots__ = ("formatted", "gaps", "pieces")
@@ -51,7 +52,7 @@ class Step(msgspec.Struct, frozen=True):
 
     name: str
     below: tuple[Step, ...]
-    """The steps within the field's value; empty if the value itself is the string to extract."""
+    """The nested fields to follow within this field's value; empty if the value itself is the string to extract."""
     in_list: bool
     """Whether the field is a list, so that ``below`` applies to each of its elements."""
     paths: int

@@ -37,7 +37,7 @@ MAX_PIECES = 2
 """How many pieces (groups of writes that are committed together) of one ``Line`` may be in progress. More would only
 wait at the store, ahead of those of the other line."""
 MAX_TOGETHER = 128
-"""Updates of one object in one proposal."""
+"""The most updates of one object that are committed in one proposal."""
 MAX_OUTSIDE = 4096
 """The maximum number of writes that wait for external services. Further ones are refused with 429."""
 
@@ -52,7 +52,7 @@ class Line:
         self.ready: deque[Write] = deque()
         """Writes whose turn has come, because the previous write of their key has ended."""
         self.pieces = 0
-        """The number of pieces that are being processed."""
+        """The number of pieces (groups of writes that are committed together) in progress."""
         self.turning = False
         """Whether ``Queue._turn`` is already scheduled for this line."""
         self.preparing = asyncio.Lock()
@@ -111,7 +111,7 @@ class Queue:
             self._start(self._carry_out(line, piece), "writes")
 
     def _next_piece(self, line: Line) -> list[Write]:
-        """The next writes whose keys are free."""
+        """Dequeue the next group of writes to commit together. A write whose key is in use waits for that key."""
         piece: list[Write] = []
         keys, ready, waiting = self._keys, line.ready, line.waiting
         while ready and len(piece) < MAX_PIECE_WRITES:
@@ -119,7 +119,7 @@ class Queue:
         while waiting and len(piece) < MAX_PIECE_WRITES:
             write = waiting.popleft()
             key = write.held = write.key
-            if key[-1] == "/":  # its name is yet to be generated
+            if key[-1] == "/":  # the object's name is yet to be generated
                 piece.append(write)
             elif key not in keys:
                 keys[key] = None

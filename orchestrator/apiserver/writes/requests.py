@@ -55,7 +55,7 @@ class Route(NamedTuple):
 
     resource: Resource
     action: Action | None
-    """None if the requests write no object."""
+    """How the requests change the stored object; None if they write no object."""
     plan: Plan | None
     any_name: bool
     """Whether the client may do this to every object; else each name has to be authorized."""

@@ -168,7 +168,8 @@ class Plan(msgspec.Struct, frozen=True, eq=False):
     """The resource whose rules validate the object: a custom kind's in the requested version, else the stored one."""
     plugins: tuple[Plugin, ...]
     steps: tuple[tuple[Callable[[Write], bool] | None, Callable[[Write], Any]], ...]
-    """For each stage up to ``change``: whether a write has to wait outside (None: never), and the function."""
+    """For each stage up to ``change``: a test of whether a write must wait for an external service (None: never), and
+    the stage's function."""
     alike: Alike | None
     """The fields in which equal writes differ (``cache.Alike``); None if results are not reused."""
     own: tuple[Step, ...]

@@ -55,7 +55,7 @@ def update_status(call: Call, old: Object | None, kinds: Catalog) -> Object:
 
 
 def with_status(call: Call, old: Object, sent: Object, kinds: Catalog) -> Object:
-    """``old`` with the metadata and the status of ``sent``, owned by the caller."""
+    """``old`` with the metadata and status of ``sent``. The caller's field manager owns the changed fields."""
     if not isinstance(call.resource, CustomResource):
         rules_of(call.resource).complete_status(call.resource.api_version, sent)
     before = {"metadata": old["metadata"]}

@@ -22,7 +22,7 @@ from orchestrator.apiserver.writes.write import Action, Operation
 from orchestrator.client.protocol import Verb
 
 MAX_ROWS = 4096
-"""Rows cached: kinds times subresources times verbs."""
+"""The most cached lookups of an action, one for each combination of kind, subresource and verb."""
 ANY = ""
 
 UPDATE = Action(Operation.UPDATE, update)

@@ -65,7 +65,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
     call: Call
     action: Action
     plan: Any
-    """The stages that apply to it (``stages.Plan``)."""
+    """The stages that apply to this write (``stages.Plan``)."""
     key: str
     """Its key in the store; it ends with a slash while the name is yet to be generated."""
     held: str = ""
@@ -105,14 +105,15 @@ class Write(msgspec.Struct, gc=False, eq=False):
     release: Callable[[], None] | None = None
     """Gives back the addresses and ports that were reserved for the object."""
     view: int = 0
-    """The state of the address ranges that the reservation is based on (``AddressRanges.view``)."""
+    """The value of the counter ``AddressRanges.view`` when the Service's addresses and ports were reserved. If the
+    counter has changed by the commit, the write starts again."""
     result: Encoded | None = None
     """The object as it is stored."""
     shown: Encoded | None = None
     """The object in the requested version, if a webhook converts it. None: the response is made from ``result``."""
     views: dict[tuple[int, str], tuple[Object, Object]] | None = None
-    """The objects that admission webhooks see in another version than the requested one, and their sources: by the id
-    of the source and the apiVersion."""
+    """Objects converted to another API version for admission webhooks, each paired with its unconverted source. The key
+    is the ``id()`` of the source and the target apiVersion."""
     change: Change | None = None
     """What is committed; None: nothing changes."""
     marked: Encoded | None = None
@@ -148,8 +149,8 @@ class Write(msgspec.Struct, gc=False, eq=False):
 
     @property
     def is_sure(self) -> bool:
-        """Whether the result is final. The store checks the revision of each change. A dry run, or a write that changes
-        nothing, never reaches the store, so it needs a fresh read."""
+        """Whether the result can be trusted although ``current`` may be stale. The store checks the revision of each
+        change. A dry run, or a write that changes nothing, never reaches the store, so it needs a fresh read."""
         return self.fresh or self.current is None or (self.change is not None and not self.call.options.dry_run)
 
     def take(self, value: Value | None) -> None:
@@ -185,7 +186,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
         self.call.warnings.clear()
 
     def give_back(self) -> None:
-        """Release what was reserved. The second call does nothing."""
+        """Release the addresses and ports that were reserved for the object. The second call does nothing."""
         release, self.release = self.release, None
         if release is not None:
             release()
@@ -250,5 +251,5 @@ class Answers(Generic[T]):
 
 
 def changed_parts(new: Encoded, old: Value) -> tuple[bytes | None, ...]:
-    """The three parts of an object, None for each that equals the stored one."""
+    """The encoded parts of ``new`` (metadata, status and the rest), with None for each that equals the stored part."""
     return tuple([None if part == before else part for part, before in zip(new.parts(), old.parts, strict=True)])

@@ -14,7 +14,7 @@ from orchestrator.apiserver.admission.matching.selectors import selector_of
 
 
 class Coverage(msgspec.Struct, frozen=True, eq=False):
-    """Which requests of one kind are covered."""
+    """The objects that a policy or binding covers, for one operation on one resource."""
 
     resources: tuple[tuple[frozenset[str], Resource], ...]
     """Pairs of object names (empty: all names) and the resource that the policy matches. The first match applies."""

@@ -13,7 +13,7 @@ class Invoked(msgspec.Struct):
     """The webhooks, or the policies, with ``reinvocationPolicy: IfNeeded`` that have run."""
 
     unchanged: set[Hashable] = msgspec.field(default_factory=set)
-    """The webhooks or policies after which the object has not changed."""
+    """The webhooks or policies that have seen the object in its current state."""
     due: set[Hashable] = msgspec.field(default_factory=set)
     """The webhooks or policies that have to run again, because the object has changed since."""
     last: Object | None = None

@@ -28,7 +28,7 @@ def namespace_of(write: Write) -> str:
 
 
 def old_of(write: Write) -> Object | None:
-    """The object before the operation. A Binding is created, so it has none, though its pod exists."""
+    """The old object that admission sees. None for a CREATE, also of a Binding, although the pod exists."""
     return None if operation_of(write) is Operation.CREATE else write.old
 
 

@@ -15,7 +15,7 @@ from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.store.protocol import Value
 
 MAX_EXISTING_PODS = 3000
-"""Pods checked when a namespace begins to enforce a stricter standard, as upstream."""
+"""The most existing pods that are checked when a namespace begins to enforce a stricter standard, as upstream."""
 
 _TEMPLATES = {
     ("", "PodTemplate"): ("template",),
@@ -49,7 +49,7 @@ def _is_namespace(resource: Resource) -> bool:
 
 
 class PodSecurity:
-    """The checks of one server."""
+    """The PodSecurity admission plugin of one API server."""
 
     def __init__(self, mirror: Mirror, settings: Settings) -> None:
         self._mirror = mirror

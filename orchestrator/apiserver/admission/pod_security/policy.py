@@ -33,7 +33,7 @@ class Standard(NamedTuple):
 
     level: Level = Level.PRIVILEGED
     minor: int | None = None
-    """25 stands for v1.25; None is the latest release."""
+    """The Kubernetes minor version: 25 stands for v1.25, None for the latest release."""
 
     def __str__(self) -> str:
         return f"{self.level.name.lower()}:{'latest' if self.minor is None else f'v1.{self.minor}'}"

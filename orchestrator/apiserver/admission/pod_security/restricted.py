@@ -83,7 +83,7 @@ def run_as_user(metadata: Object, spec: Object) -> Violation | None:
 
 
 def seccomp_set(metadata: Object, spec: Object) -> Violation | None:
-    """As ``seccomp``, and the profile has to be set for each container."""
+    """Like the baseline check ``seccomp``, but the pod or each of its containers must also set a seccomp profile."""
     violation = seccomp(metadata, spec)
     if violation is not None or security(spec).get("seccompProfile") is not None:
         return violation

@@ -46,7 +46,7 @@ def named(containers: list[Object]) -> str:
 
 
 def setters(spec: Object, is_bad: Callable[[Object], bool]) -> str:
-    """Who has a bad security context: the pod, some containers, or both; "" for nobody."""
+    """Names the pod and the containers whose security context ``is_bad``, for a message; "" if there are none."""
     bad = [container for container in containers_of(spec) if is_bad(security(container))]
     found = (["pod"] if is_bad(security(spec)) else []) + ([named(bad)] if bad else [])
     return " and ".join(found)

@@ -140,7 +140,7 @@ class Configurations:
         return sorted(self._mirror.items(GROUP, plural), key=lambda each: str(each["metadata"]["name"]))
 
     def _mirror_parameters(self) -> None:
-        """Keep copies of the kinds of parameters, because policies are evaluated without asking the store."""
+        """Mirror each policy's ``paramKind``, because policies are evaluated without reading the store."""
         for policies in self._policies.values():
             for policy in policies:
                 resource = self._kinds.kind(*policy.parameter) if policy.parameter else None

@@ -123,7 +123,7 @@ def _message(evaluation: Evaluation, validation: Object) -> str:
 
 
 def _report(write: Write, invocation: Invocation, failure: Failure, outcome: Outcome) -> None:
-    """Do what the binding says about a failure."""
+    """Apply the binding's ``validationActions`` to a failed validation."""
     policy, binding = invocation.policy, invocation.binding
     assert binding is not None
     for action in binding.actions:

@@ -24,13 +24,13 @@ if TYPE_CHECKING:
     import aiohttp
 
 MAX_CONNECTIONS = 512
-"""Open connections to all webhooks. Further calls wait, within their timeout."""
+"""The most open connections to all webhooks together. Further calls wait, within their timeout."""
 IDLE_SECONDS = 90.0
 """How long an unused connection is kept, as in Kubernetes."""
 MAX_ANSWER_BYTES = 16 * 1024 * 1024
 """The size limit of a response. Its patch may replace an object of the maximum size, and base64 adds a third."""
 MAX_PLAIN_BYTES = 512 * 1024
-"""Larger bodies are sent in pieces, so that other tasks run meanwhile."""
+"""Request bodies above this size are sent in chunks, so that other tasks run meanwhile."""
 MAX_TLS_CONTEXTS = 256
 
 HEADERS = {
@@ -91,7 +91,7 @@ class WebhookClient:
         try:
             return await _exchange(session, target, body, options)
         except (aiohttp.ServerDisconnectedError, ConnectionResetError):
-            return await _exchange(session, target, body, options)  # an idle connection that the webhook has closed
+            return await _exchange(session, target, body, options)  # retry: the webhook closed an idle connection
         except aiohttp.ClientConnectorCertificateError as fault:
             place, shown = (fault.host, fault.port or 443), options.get("server_hostname")
             if not await trust(options["ssl"], address.authorities, place, shown, fault.certificate_error):

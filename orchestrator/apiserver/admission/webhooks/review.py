@@ -53,7 +53,7 @@ def question(version: str, uid: str, request: Object, new: Any, old: Any) -> byt
 
 
 def answer(body: bytes, version: str, uid: str, *, mutating: bool) -> Answer:
-    """Raises ``CallFailed`` if the body is not a valid answer to the question."""
+    """Parse a webhook's response. Raises ``CallFailed`` if it is not a valid AdmissionReview for the request."""
     try:
         review = _decode(body)
     except (msgspec.DecodeError, msgspec.ValidationError) as error:

@@ -16,7 +16,7 @@ from orchestrator.apiserver.admission.webhooks.selection import Selection
 from orchestrator.apiserver.writes.write import Write
 
 FAILED_OPEN = "failed-open.validating.webhook.admission.k8s.io"
-"""The prefix of an audit annotation."""
+"""The prefix of the audit annotation for a webhook call whose failure was ignored."""
 
 
 class Validating:
