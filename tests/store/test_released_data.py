@@ -20,7 +20,21 @@ MOVING = {"resourceVersion", "generation", "annotations"}
 def lasting(item: dict) -> dict:
     """The object without its status and the metadata that changes while a cluster runs."""
     metadata = {name: value for name, value in item["metadata"].items() if name not in MOVING | {"managedFields"}}
-    return {name: value for name, value in item.items() if name != "status"} | {"metadata": metadata}
+    found = {name: value for name, value in item.items() if name != "status"} | {"metadata": metadata}
+    # Simulated containers start again with new addresses, and the controllers of endpoints follow at once.
+    if item["kind"] == "EndpointSlice":
+        found["endpoints"] = pods_of(item["endpoints"])
+    if item["kind"] == "Endpoints":
+        states = ("addresses", "notReadyAddresses")
+        found["subsets"] = [
+            (subset["ports"], pods_of(one for state in states for one in subset.get(state, ())))
+            for subset in item.get("subsets") or ()
+        ]
+    return found
+
+
+def pods_of(endpoints) -> set[tuple[str, str]]:
+    return {(one["targetRef"]["uid"], one["nodeName"]) for one in endpoints or ()}
 
 
 @pytest.mark.slow
