@@ -92,7 +92,8 @@ class BlockingPool(Actor):
             from anyio import to_process  # Imported late: it is rarely needed and takes 15 ms.
 
             return await to_process.run_sync(function, *args, cancellable=True, limiter=self._processes)
-        return ELSEWHERE  # Send no reply: a refusal could arrive just before the asker's own timeout.
+        # The ask's time is up, or its asker has left. Without a reply a waiting asker gets its own timeout error.
+        return ELSEWHERE
 
     async def stop(self, exit: Exit) -> None:
         self._threads.shutdown(wait=False, cancel_futures=True)

@@ -17,7 +17,7 @@ class Fields(NamedTuple):
     types: dict[str, Any]
     """By name. Not empty."""
     events: dict[str, type] | None
-    """The types that ``apply`` of the class takes, by the name under which they are stored. None without ``apply``."""
+    """The event classes of an event-sourced actor, by their stored names. None if the actor has no ``apply`` method."""
 
 
 def find_fields(cls: type, root: type) -> Fields | None:

@@ -99,7 +99,7 @@ class Journal:
     async def flush(self) -> None:
         """Wait until all changes made before are stored or lost."""
         for entries in (self._next, self._writing):
-            if entries:  # They are settled in order.
+            if entries:  # Changes are stored in order, so it is enough to wait for the last one.
                 await committed(next(reversed(entries.values())))
                 return
 

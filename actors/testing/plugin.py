@@ -28,7 +28,7 @@ RUNNER_FIXTURE = "_function_scoped_runner"
 """The fixture of pytest-asyncio that provides the runner of a test's event loop."""
 SEED = pytest.StashKey[int]()
 LINGER_SECONDS = 1.0
-"""Virtual time for packets still under way in an in-memory network."""
+"""Virtual time that passes after a test, so that packets of an in-memory network arrive before the check for leaks."""
 Factories = Mapping[str, Callable[[], asyncio.AbstractEventLoop]]
 
 

@@ -49,7 +49,7 @@ def _keeps_every_field(value: Any, body: bytes | str) -> bool:
     inside strings occur in both, so the value has fewer colons if a duplicate field was dropped.
     """
     text = body.encode() if isinstance(body, str) else body
-    if b"\\u003a" in text or b"\\u003A" in text:  # an escaped colon could hide a dropped field
+    if b"\\u003a" in text or b"\\u003A" in text:  # escaped colons would falsify the comparison of the counts
         return False
     try:
         return orjson.dumps(value).count(b":") == text.count(b":")

@@ -104,8 +104,9 @@ class Rules:
     complete: Callable[[Object], None] | None = None
     """Adds to a client's status the fields that Go would write. If None, the zero values of the type are added."""
     own_address: Callable[[bytes], str] | None = None
-    """Reads the IP address from an encoded status ("" if none). Status writes that differ only in this address share
-    their results, so set it only if the status rules read nothing but statuses and metadata, and no address."""
+    """Reads the IP address from an encoded status ("" if none). The server reuses the validated result of
+    a status write for writes that differ only in this address. So provide this function only if the kind's status
+    rules read nothing but statuses and metadata, and no address."""
     own_fields: Callable[[Object], dict[str, str]] = no_fields
     columns: tuple[Column, ...] = NAME_AND_AGE
     row: Callable[[Object, float], list[Any]] = name_and_created

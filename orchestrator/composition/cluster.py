@@ -294,7 +294,7 @@ class Cluster:
         return Supervisor(one_for_one, RESTARTS, self._kubelet_specs)
 
     def _take_ports(self) -> None:
-        """Listen at the ports of the nodes, if they have any."""
+        """Open the port of each kubelet's HTTPS server, if the configuration asks for such servers."""
         if self.config.kubelet_ports and self.pki is not None and self.config.data_dir is not None:
             from orchestrator.composition.kubelet_ports import KubeletPorts
 

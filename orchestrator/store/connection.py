@@ -18,7 +18,8 @@ PROMPT_BYTES = 16 << 10
 SLOW_SECONDS = 0.01
 """The duration above which a write counts as slow: on the caller's thread it blocks the event loop for too long."""
 REST_WRITES = 64
-"""After a slow write, this many writes use the connection's thread. Each further slow write doubles the number."""
+"""After a slow write on the event loop, this many writes use the connection's thread instead. Each further slow write
+doubles the number."""
 MAX_REST_WRITES = 65_536
 """The limit for doubling ``REST_WRITES``: on a slow disk, one write in this many blocks the event loop."""
 

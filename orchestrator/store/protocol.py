@@ -392,7 +392,10 @@ class MemberRemove(Ask[None]):
 
 
 class MoveLeader(Ask[None]):
-    """Transfers the leadership to another voter. The reply is sent when it leads. Refused: "not leader", "unsafe"."""
+    """Transfers the leadership to another voter. The reply is sent when it leads.
+
+    Refused with "not leader", or with "unsafe" if ``member`` is not a voter.
+    """
 
     member: int
 

@@ -57,7 +57,7 @@ class NodeLifecycle(Controller, kind=NODES):
         self._silent: set[str] = set()
         self._last_monitored = math.inf
         self._checks: Timer | None = None
-        """Sends ``Monitor`` while there are nodes."""
+        """The timer of the periodic check of all nodes' heartbeats. It runs only while there are nodes."""
 
     async def start(self) -> None:
         await super().start()

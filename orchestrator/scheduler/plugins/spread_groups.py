@@ -20,8 +20,8 @@ MAX_GROUPS = 48
 MAX_CODE = 2**40
 
 Key = tuple[int, ...]
-"""Whether the nodes take part (0 or 1), then a value for each constraint: the domain or, for a constraint by hostname,
-the number of matching pods on the node plus one (0: the node lacks the label)."""
+"""Identifies a group by what its nodes share: whether they are scored (0 or 1), then a value for each constraint. That
+is the domain or, for a constraint by hostname, the number of matching pods plus one (0: the nodes lack the label)."""
 
 
 class SpreadGroups:
