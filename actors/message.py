@@ -84,7 +84,7 @@ class Progress(Tell):
 
 
 class Told(Protocol[M]):
-    """For type checkers: a ``Tell`` that is one of the messages ``M``."""
+    """Lets type checkers verify that a ``Tell`` is among the message types ``M`` that its receiver takes."""
 
     def _told(self) -> M: ...
 

@@ -116,8 +116,9 @@ class Runtime(ABC):
 
     @abstractmethod
     async def host(self, cell: Cell, spec: ChildSpec) -> ChildSpec:
-        """In a shared store, claim the key of ``cell``. Returns ``spec``, or a proxy's spec if another node has it.
+        """Claim a keyed actor for this node in the store that several nodes share, if there is one.
 
+        Returns ``spec``, or the spec of a proxy if another node holds the actor.
         Raises ``ActorError`` if the holder of the key cannot be determined, or if the other node cannot be reached.
         """
 

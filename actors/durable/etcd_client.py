@@ -43,7 +43,7 @@ class EtcdClient:
             await http.close()
 
     async def call(self, path: str, body: Any, *, safe: bool = False) -> Any:
-        """Raises ``Refused`` and ``Unknown``. ``safe``: the call can be repeated, which is done at each endpoint."""
+        """Raises ``Refused`` and ``Unknown``. A ``safe`` call that gets no answer is repeated at the next endpoint."""
         if self._http is None:
             raise Unknown("the store is closed")
         data = msgspec.json.encode(body)

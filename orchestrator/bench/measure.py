@@ -188,7 +188,7 @@ async def _cost(cluster: Cluster, phase: Phase, pods: int, client: int) -> Objec
 def _memory(cluster: Cluster) -> Object:
     """Resident memory, and what each class of actor holds. The ``census`` needs memory itself, so it runs last."""
     resident = _rss_mb()
-    DEDICATED.skipper.rest()  # the census sees only objects that are not frozen
+    DEDICATED.skipper.rest()  # undoes gc.freeze(), which would hide objects from the count below
     held = census(cluster.system)
     return {
         "rss_mb": round(resident, 1),

@@ -28,7 +28,7 @@ class Images(msgspec.Struct, frozen=True):
     store: str = ""
     note: str = ""
     needed: bool = True
-    """Whether an image has to be known before a container can use it."""
+    """Whether the runtime must have an image, pulled or loaded, before a container can use it."""
 
 
 class ListImages(Ask[Images]):

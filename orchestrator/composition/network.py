@@ -98,7 +98,7 @@ class Network:
     @property
     def nameservers(self) -> tuple[str, ...]:
         """The name servers of containers: cluster DNS, if it listens on port 53 and containers reach it."""
-        # A loopback address would not do: each container has its own loopback interface.
+        # Containers cannot reach a name server at a loopback address: each has its own loopback interface.
         routed = self._several_addresses and self._reachable
         return (self._dns_address,) if self.contained or (routed and self._privileged) else ()
 

@@ -66,7 +66,7 @@ _WAITS_FOR: dict[str, frozenset[Change]] = {
 
 
 def waits_for(change: Change, refused_by: Set[str]) -> bool:
-    """Whether such a change can help any of these filters. Filters of users have no hints and wait for every change."""
+    """Whether a pod that these filter plugins refused may fit after the change. True for a user's own plugin."""
     if not refused_by:
         return change is Change.NODE
     return any(plugin not in _WAITS_FOR or change in _WAITS_FOR[plugin] for plugin in refused_by)

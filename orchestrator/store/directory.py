@@ -39,13 +39,13 @@ class SortedKeys:
         self._size = 0
 
     def add(self, key: str) -> None:
-        """``key`` must not be in the set."""
+        """Adds a key that the directory does not have yet."""
         self._size += 1
         if self._waiting.pop(key, True):
             self._waiting[key] = True
 
     def drop(self, key: str) -> None:
-        """``key`` must be in the set."""
+        """Removes a key that the directory has."""
         self._size -= 1
         if not self._waiting.pop(key, False):
             self._waiting[key] = False

@@ -18,7 +18,7 @@ from orchestrator.why.chain import Step, chain, subject_of
 from orchestrator.why.search import Reason, Subject, run_async
 
 Replay = Callable[[str, str, Mapping[str, Sequence[Encoded]]], Awaitable[Object]]
-"""``scheduler.replay.explain`` with the cluster's configuration. The API server does not import the scheduler."""
+"""Schedules a pod again to tell filters and scores. It is passed in, as the API server may not import the scheduler."""
 MAX_REPLAYED = 10_000
 """Maximum number of objects of one kind for replaying a scheduling decision, which takes about a second of CPU time."""
 OF_CLUSTER = (

@@ -88,8 +88,8 @@ class Alike(msgspec.Struct, frozen=True, eq=False):
     """Pairs of a path in ``texts`` and the format of the managed fields key for the list element that has that
     string."""
     creates: bool = False
-    """Whether the object is new. The server names it unless ``texts`` has its name. Of an existing object only status,
-    spec and managed fields can change, and the labels if it ``adds_labels``."""
+    """Whether the object is new. Its name is generated, unless it is among the per-object strings (``texts``). Of an
+    existing object only status, spec and managed fields can change, and the labels if it ``adds_labels``."""
     adds_labels: bool = False
     """Whether the labels of the request are added to those of the current object."""
     looks_at_spec: bool = False

@@ -65,7 +65,7 @@ Done = Callable[[BatchReply | GatewayError, int], None]
 
 
 class Puts:
-    """The waiting puts. ``PUMPS`` tasks run ``pump``. Whoever holds ``exclusive`` keeps them from sending more."""
+    """The waiting puts, which a few tasks send to the store in batches. None is sent while ``exclusive`` is held."""
 
     def __init__(self, store: Ref[Any]) -> None:
         self._store = store

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Asked:
-    """A relay's request for a server.
+    """A request to start an API server, from the stub process (relay) that envtest runs in place of etcd.
 
     ``link`` is the connection to the relay, and ``listener`` is the socket that the relay has bound. ``output`` holds
     the relay's standard output and standard error, and ``folder`` is its working directory.
