@@ -41,7 +41,7 @@ async def test_faults_take_texts_as_values() -> None:
         (FAULTS, {"fault": "explode"}, "expected one of kill, .* found 'explode'"),
         (FAULTS, {"fault": "do", "arguments": [1]}, "expected one of kill"),
         (FAULTS, {"fault": "refuse"}, "missing a required argument: 'code'"),
-        (FAULTS, {"fault": "refuse", "arguments": ["many"]}, "Expected `int`, got `str`"),
+        (FAULTS, {"fault": "refuse", "arguments": ["many"]}, "code: expected a whole number, found 'many'"),
         (FAULTS, {"fault": "power_off", "arguments": ["node-9"]}, "found 'node-9'"),
         (FAULTS, {"falt": "heal"}, "missing required field|unknown field"),
         (ADVANCE, {"seconds": -1}, "expected 0 or more, found -1"),
