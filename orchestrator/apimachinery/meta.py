@@ -48,6 +48,8 @@ _SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 _SUFFIX_LENGTH = 5
 ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"
+MIRROR = "kubernetes.io/config.mirror"
+"""The annotation of mirror pods: copies of the pods that a node runs from local files."""
 
 _METADATA = Path("metadata")
 _Validator = Callable[[Any, Path], list[FieldError]]

@@ -38,6 +38,7 @@ from orchestrator.why.deletion import why_deleting
 from orchestrator.why.devices import why_resource_claim
 from orchestrator.why.gone import why_gone
 from orchestrator.why.job import why_cronjob, why_job
+from orchestrator.why.node import why_static_pods
 from orchestrator.why.other import why_conditions, why_quota, why_request
 from orchestrator.why.pod import why_pod
 from orchestrator.why.policy import why_policy
@@ -69,6 +70,10 @@ def _workload(kind: Kind) -> Diagnosis:
     return lambda obj: why_workload(kind, obj)
 
 
+def _why_node(node: Object) -> Search[Reason | None]:
+    return (yield from why_drain(node)) or (yield from why_static_pods(node))
+
+
 def _why_namespace(namespace: Object) -> Search[Reason | None]:
     """Explains a namespace by its newest pod that has a problem."""
     pods = yield from items(PODS, namespace["metadata"]["name"])
@@ -87,7 +92,7 @@ KINDS: dict[Kind, Diagnosis] = {
     REPLICASETS: why_replicaset,
     JOBS: why_job,
     CRONJOBS: why_cronjob,
-    NODES: why_drain,
+    NODES: _why_node,
     NAMESPACES: _why_namespace,
     ENDPOINTS: why_endpoints,
     ENDPOINTSLICES: why_endpoints,

@@ -9,7 +9,7 @@ from orchestrator.client.kinds import (
     PODDISRUPTIONBUDGETS,
     PODS,
 )
-from orchestrator.why.node import why_node, why_static_pods
+from orchestrator.why.node import why_node
 from orchestrator.why.search import Reason, Search, items
 from orchestrator.why.text import is_true, labels, pairs, title
 from orchestrator.why.workload import worst
@@ -23,9 +23,7 @@ def covers(budget: Object, pod: Object) -> bool:
 def why_drain(node: Object) -> Search[Reason | None]:
     """Like ``why_node``, but for a cordoned node it also names the disruption budget that blocks its drain."""
     found = why_node(node)
-    if found is None:
-        return (yield from why_static_pods(node))
-    if not node["spec"].get("unschedulable") or not is_true(node, "Ready"):
+    if found is None or not node["spec"].get("unschedulable") or not is_true(node, "Ready"):
         return found
     pods = yield from items(PODS, fields=f"spec.nodeName={node['metadata']['name']}")
     for budget in (yield from items(PODDISRUPTIONBUDGETS)):

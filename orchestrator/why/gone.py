@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.meta import MIRROR
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.client import kinds
 from orchestrator.client.kinds import DEPLOYMENTS, NODES, Kind
@@ -12,8 +13,6 @@ from orchestrator.why.pod import DISRUPTED
 from orchestrator.why.search import Reason, Search, get, lacks
 from orchestrator.why.text import author, condition, place
 
-MIRROR = "kubernetes.io/config.mirror"
-"""The annotation of a pod that stands for a static pod."""
 BUILT_IN = {one.kind: one for one in vars(kinds).values() if isinstance(one, Kind)}
 
 

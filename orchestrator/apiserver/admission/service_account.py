@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.meta import MIRROR
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.mirror import Mirror
 from orchestrator.apiserver.writes.write import Write
@@ -13,7 +14,6 @@ MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"
 TOKEN_SECONDS = 3607
 """The lifetime of a mounted token. Kubernetes uses the same unusual value to tell tokens that admission added from
 tokens that a user requested."""
-MIRROR = "kubernetes.io/config.mirror"
 _ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 
 

@@ -6,9 +6,6 @@ from collections.abc import Iterable, Iterator
 
 from orchestrator.apimachinery.encoded import Object
 
-MIRROR = "kubernetes.io/config.mirror"
-"""The annotation of mirror pods: copies of the pods that a node runs from local files."""
-
 Named = tuple[str, str]
 """A resource and the name of an object in the pod's namespace."""
 

@@ -10,8 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from orchestrator.apimachinery.encoded import Object, decode_part
+from orchestrator.apimachinery.meta import MIRROR
 from orchestrator.apiserver.keys import object_key, resource_prefix, split_key
-from orchestrator.apiserver.nodes.references import MIRROR, pod_references, volume_secrets
+from orchestrator.apiserver.nodes.references import pod_references, volume_secrets
 from orchestrator.apiserver.signing import BACKDATE_SECONDS
 from orchestrator.client.joining import JOINED, removed_at
 from orchestrator.store.protocol import Value

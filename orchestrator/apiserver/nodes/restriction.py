@@ -9,10 +9,11 @@ from collections.abc import Awaitable, Callable, Iterable
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.meta import MIRROR
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.authorizer import Authorizer, node_of
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.nodes.references import MIRROR, first_reference
+from orchestrator.apiserver.nodes.references import first_reference
 from orchestrator.apiserver.nodes.rules import LEASES
 from orchestrator.apiserver.rbac import Attributes
 from orchestrator.apiserver.signing import KUBELET_CLIENT, KUBELET_SERVING, common_name, read_request

@@ -8,6 +8,7 @@ from orchestrator.api.core.pod_class import qos_class
 from orchestrator.api.core.pod_validation import validate_pod
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
+from orchestrator.apimachinery.meta import MIRROR
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apiserver.admission.limit_ranger import pod_resources
 from orchestrator.apiserver.keys import object_key
@@ -19,8 +20,6 @@ SIZED = ("resources", "resizePolicy")
 """The fields of a container that a resize may change."""
 COMPUTE = ("cpu", "memory")
 SPEC = Path("spec")
-STATIC = "kubernetes.io/config.mirror"
-"""The annotation of pods that a kubelet reads from files."""
 
 
 def only_resize(obj: Object, old: Object) -> None:
@@ -44,7 +43,7 @@ def _sized(new: Object, old: Object) -> Object:
 
 def validate_resize(new: Object, old: Object) -> list[FieldError]:
     """The errors in a resized pod, with the texts of Kubernetes."""
-    if STATIC in (old["metadata"].get("annotations") or {}):
+    if MIRROR in (old["metadata"].get("annotations") or {}):
         return [forbidden(Path(""), "static pods cannot be resized")]
     errors = validate_pod(new)
     known = (old.get("status") or {}).get("qosClass") or qos_class(old["spec"])
