@@ -25,7 +25,7 @@ from grpclib.exceptions import GRPCError
 from grpclib.server import Server
 
 from orchestrator.kubelet.csi import api_pb2 as api
-from orchestrator.kubelet.csi.root import is_mounted
+from orchestrator.kubelet.mountinfo import is_mounted
 from tests.csi import controller_pb2 as control
 
 NAME = "directories.csi.example.com"

@@ -9,6 +9,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+from orchestrator.kubelet.mountinfo import is_shared, read_mounts
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 USUAL_ROOT = Path("/var/lib/kubelet")
@@ -17,7 +18,6 @@ SHARED = ("plugins", "plugins_registry", "pods")
 
 Others, such as ``seccomp``, are shared by the whole machine.
 """
-MOUNTS = Path("/proc/self/mountinfo")
 COMMAND_SECONDS = 10.0
 
 
@@ -50,7 +50,7 @@ class KubeletRoot:
         keep the machine's own mount propagation. Blocking. Raises ``RuntimeFailure``."""
         if self._shared or not path.resolve().is_relative_to(self.node):
             return
-        if is_shared(self.node, MOUNTS.read_text()):
+        if is_shared(self.node, read_mounts()):
             self._shared = True
             return
         node = str(self.node)
@@ -60,26 +60,3 @@ class KubeletRoot:
                 text = f"mount propagation needs a shared mount, which only root can make: {done.stderr.strip()}"
                 raise RuntimeFailure("FailedMount", text)
         self._shared = True
-
-
-def is_shared(path: Path, mounts: str) -> bool:
-    """Whether the mount that has ``path`` is shared, by the text of a mountinfo file."""
-    found, shared = Path("/"), False
-    for line in mounts.splitlines():
-        fields = line.split(" - ")[0].split()
-        point = mount_point(fields[4])
-        if path.is_relative_to(point) and point.is_relative_to(found):
-            found, shared = point, any(field.startswith("shared:") for field in fields[6:])
-    return shared
-
-
-def is_mounted(path: Path) -> bool:
-    """Whether something is mounted at ``path``. Unlike ``Path.is_mount`` this asks nothing of the file system there,
-    which may not answer."""
-    wanted = str(path)
-    return any(str(mount_point(line.split()[4])) == wanted for line in MOUNTS.read_text().splitlines())
-
-
-def mount_point(field: str) -> Path:
-    """The path in a field of mountinfo, where spaces and tabs are written as octal numbers."""
-    return Path(field.encode().decode("unicode_escape").encode("latin-1").decode(errors="surrogateescape"))

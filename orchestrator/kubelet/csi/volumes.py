@@ -26,9 +26,10 @@ from orchestrator.kubelet.csi.drivers import Drivers
 from orchestrator.kubelet.csi.growth import Growth
 from orchestrator.kubelet.csi.ledger import Ledger, Mounted
 from orchestrator.kubelet.csi.node_record import NodeRecord
-from orchestrator.kubelet.csi.root import KubeletRoot, is_mounted
+from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.csi.wanted import INFO, Wanted, applies_group, capability, pod_info
 from orchestrator.kubelet.kept import load, save
+from orchestrator.kubelet.mountinfo import is_mounted
 from orchestrator.kubelet.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.figures import disk_usage

@@ -13,11 +13,11 @@ from pathlib import Path
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.kubelet.downward import Place
+from orchestrator.kubelet.mountinfo import mounted_below, read_mounts
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.ownership import own
 
 SHARED_MEMORY = Path("/dev/shm")
-MOUNTS = Path("/proc/self/mountinfo")
 COMMAND_SECONDS = 10.0
 
 
@@ -68,9 +68,9 @@ def unmount_nodes(data_dir: Path) -> None:
     Raises ``RuntimeFailure`` if something remains, because deleting the directories would delete its files.
     """
     nodes = (data_dir / "nodes").resolve()
-    for folder in mounted_below(nodes, MOUNTS.read_text() if MOUNTS.exists() else ""):
+    for folder in mounted_below(nodes, read_mounts()):
         subprocess.run(["umount", "--lazy", folder], capture_output=True, timeout=COMMAND_SECONDS)
-    left = mounted_below(nodes, MOUNTS.read_text() if MOUNTS.exists() else "")
+    left = mounted_below(nodes, read_mounts())
     if left:
         raise RuntimeFailure("RemoveFailed", f"{left[0]} is still mounted")
 
@@ -80,7 +80,7 @@ def release_memory(root: Path, shared_memory: Path = SHARED_MEMORY) -> list[Path
 
     Returns directories in shared memory that remain to be deleted. They may have files of other users.
     """
-    for folder in mounted_below(root, MOUNTS.read_text() if MOUNTS.exists() else ""):
+    for folder in mounted_below(root, read_mounts()):
         subprocess.run(["umount", "--lazy", folder], capture_output=True, timeout=COMMAND_SECONDS)
     found = []
     for link in root.glob("volumes/*"):
@@ -88,9 +88,3 @@ def release_memory(root: Path, shared_memory: Path = SHARED_MEMORY) -> list[Path
             found.append(link.readlink())
             link.unlink()
     return found
-
-
-def mounted_below(root: Path, mounts: str) -> list[str]:
-    """The mount points below ``root`` in the text of a mountinfo file, the innermost first."""
-    points = [line.split()[4].encode().decode("unicode_escape") for line in mounts.splitlines()]
-    return sorted((point for point in points if Path(point).is_relative_to(root)), reverse=True)

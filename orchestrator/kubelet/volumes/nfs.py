@@ -13,9 +13,9 @@ import msgspec
 
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.kubelet.csi.root import MOUNTS, KubeletRoot, is_mounted
+from orchestrator.kubelet.csi.root import KubeletRoot
+from orchestrator.kubelet.mountinfo import is_mounted, mounted_below, read_mounts
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.memory import mounted_below
 from orchestrator.kubelet.volumes.patience import check
 
 PLUGIN = "kubernetes.io~nfs"
@@ -84,7 +84,7 @@ class NfsVolumes:
         parent = self._pods / uid / "volumes" / PLUGIN
         if not os.path.isdir(parent):  # noqa: ASYNC240
             return
-        for point in mounted_below(parent, await asyncio.to_thread(MOUNTS.read_text)):
+        for point in mounted_below(parent, await asyncio.to_thread(read_mounts)):
             code, said = await self._run("umount", point, seconds=UNMOUNT_SECONDS)
             if code:
                 code, said = await self._run("umount", "--force", "--lazy", point, seconds=UNMOUNT_SECONDS)

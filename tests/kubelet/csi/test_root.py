@@ -4,7 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.kubelet.csi.root import KubeletRoot, is_shared
+from orchestrator.kubelet.csi.root import KubeletRoot
+from orchestrator.kubelet.mountinfo import is_shared
 
 PRIVATE = "28 1 254:0 / / rw,relatime - ext4 /dev/vda rw\n"
 SHARED = "29 28 254:0 /data /data\\040dir rw,relatime shared:43 - ext4 /dev/vda rw\n"

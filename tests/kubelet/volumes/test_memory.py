@@ -10,7 +10,7 @@ import pytest
 from orchestrator.kubelet.downward import Place
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes import memory
-from orchestrator.kubelet.volumes.memory import make_memory, memory_size, mounted_below, release_memory
+from orchestrator.kubelet.volumes.memory import make_memory, memory_size, release_memory
 
 PLACE = Place("node-1", "127.0.0.1", "", 1000, 1024**3)
 
@@ -23,11 +23,6 @@ def test_the_size_is_limited_by_volume_and_node(limit: str | None, size: int) ->
 def test_huge_pages_are_refused() -> None:
     with pytest.raises(RuntimeFailure, match="medium HugePages-2Mi are not supported"):
         memory_size({"medium": "HugePages-2Mi"}, PLACE)
-
-
-def test_mounts_are_found_with_the_innermost_first() -> None:
-    text = "\n".join(f"1 2 0:1 / {point} rw - tmpfs" for point in ("/a/b", "/a", r"/a/b/c\040d", "/ab"))
-    assert mounted_below(Path("/a"), text) == ["/a/b/c d", "/a/b", "/a"]
 
 
 def test_without_the_permission_to_mount_the_volume_is_in_shared_memory(
