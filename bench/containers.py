@@ -1,107 +1,175 @@
-"""Pods on Docker, beside the engine alone: ``python -m bench.containers [--pods 50] [--rounds 3]``.
+"""Pods on Docker, beside the engine alone: ``python -m bench.containers [--pods 50] [--rounds 5]``.
 
-The engine alone gets the requests that create and start the same containers, and later stop and remove them. Its
-sandboxes leave the network one by one too, because Docker 20.10 can hang otherwise. Needs Debian's ``busybox-static``.
+Podium gets a Deployment through its API. The engine alone gets the requests that create and start copies of the same
+containers, with the same settings and mounts, and later stop and remove them. Its sandboxes leave the network one by
+one too, because Docker 20.10 can hang otherwise. Needs Debian's ``busybox-static``.
 """
 
 from __future__ import annotations
 
 import argparse
 import asyncio
+import contextlib
 import json
+import shutil
 import statistics
 import tempfile
 import time
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any, NamedTuple
 
+import aiodocker
 from aiodocker.containers import DockerContainer
 
 from bench.store.servers import cpu_seconds
+from orchestrator.client import kubeconfig
+from orchestrator.client.client import Client
+from orchestrator.client.https import HttpTransport
+from orchestrator.client.kinds import DEPLOYMENTS
+from orchestrator.client.protocol import Request, Verb
 from orchestrator.kubelet.runtime.docker.engine import MAX_STARTS, Engine, disconnect
-from orchestrator.kubelet.runtime.docker.pause import IMAGE as PAUSE
+from orchestrator.kubelet.runtime.docker.reading import is_sandbox, networks
+from orchestrator.kubelet.runtime.docker.specification import POD_NAMESPACE, POD_UID
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import IMAGE, require_docker
 
 COMMAND = ["sh", "-c", "trap 'exit 0' TERM; sleep 86400 & wait"]
+NAME = "bench"
+NAMESPACE = "default"
 IDLE_PODS = 100
 IDLE_SECONDS = 60
 WAIT_SECONDS = 600
 
+Spec = dict[str, Any]
 
-async def engine_alone(pods: int) -> tuple[float, float]:
+
+class Sample(NamedTuple):
+    """The requests that create the containers of one pod, and the networks of its sandbox."""
+
+    sandbox: Spec
+    container: Spec
+    networks: list[str]
+
+
+class Podium:
+    """Creates and deletes the Deployment. Each method returns the seconds until it has taken effect."""
+
+    def __init__(self, transport: HttpTransport) -> None:
+        self._transport = transport
+        self._client = Client(transport)
+
+    async def deploy(self, pods: int) -> float:
+        labels = {"app": NAME}
+        containers = [{"name": "main", "image": IMAGE, "command": COMMAND}]
+        template = {"metadata": {"labels": labels}, "spec": {"containers": containers}}
+        spec = {"replicas": pods, "selector": {"matchLabels": labels}, "template": template}
+        began = time.monotonic()
+        await self._client.create(DEPLOYMENTS, {"metadata": {"name": NAME}, "spec": spec}, NAMESPACE)
+        await self._until(lambda event: event["object"].get("status", {}).get("readyReplicas") == pods)
+        return time.monotonic() - began
+
+    async def delete(self) -> float:
+        began = time.monotonic()
+        await self._client.delete(DEPLOYMENTS, NAME, NAMESPACE, propagation="Foreground")
+        await self._until(lambda event: event["type"] == "DELETED")
+        return time.monotonic() - began
+
+    async def _until(self, is_last: Callable[[Spec], bool]) -> None:
+        watch = self._transport.lines(Request(Verb.LIST, DEPLOYMENTS.target(NAMESPACE)))
+        async with asyncio.timeout(WAIT_SECONDS), contextlib.aclosing(watch):
+            async for lines in watch:
+                if any(is_last(json.loads(line)) for line in lines):
+                    return
+        raise ConnectionError("the watch of Deployments ended")
+
+
+async def take_sample(podium: Podium, docker: aiodocker.Docker, folder: Path) -> Sample:
+    """Run one pod and copy its containers' settings. The files that they mount are copied into ``folder``."""
+    await podium.deploy(1)
+    (pod, *_) = await docker.containers.list(filters=json.dumps({"label": [f"{POD_NAMESPACE}={NAMESPACE}"]}))
+    listed = await docker.containers.list(filters=json.dumps({"label": [f"{POD_UID}={pod['Labels'][POD_UID]}"]}))
+    shown = [await one.show() for one in listed]
+    container, sandbox = sorted(shown, key=lambda one: is_sandbox(one["Config"]["Labels"]))
+    host = container["HostConfig"]
+    host["Binds"] = [_copied(bind, folder / str(number)) for number, bind in enumerate(host["Binds"])]
+    await podium.delete()
+    return Sample(_request(sandbox), _request(container), networks(sandbox["NetworkSettings"]))
+
+
+def _copied(bind: str, copy: Path) -> str:
+    source, _, target = bind.partition(":")
+    (shutil.copytree if Path(source).is_dir() else shutil.copy)(source, copy)
+    return f"{copy}:{target}"
+
+
+def _request(shown: Spec) -> Spec:
+    """Without labels, so that the kubelet does not take the copies for its own."""
+    return {**shown["Config"], "Labels": {}, "Hostname": "", "HostConfig": shown["HostConfig"]}
+
+
+async def engine_alone(engine: Engine, docker: aiodocker.Docker, sample: Sample, pods: int) -> tuple[float, float]:
     """Seconds until all containers run, and until they are removed."""
-    engine, slots = Engine(), asyncio.Semaphore(MAX_STARTS)
-    docker = engine.connect()
+    slots = asyncio.Semaphore(MAX_STARTS)
 
     async def start() -> tuple[DockerContainer, DockerContainer]:
         async with slots:
-            sandbox = await docker.containers.run({"Image": PAUSE, "HostConfig": {"IpcMode": "shareable"}})
+            sandbox = await docker.containers.run(sample.sandbox)
             shared = dict.fromkeys(("NetworkMode", "IpcMode"), f"container:{sandbox.id}")
-            return sandbox, await docker.containers.run({"Image": IMAGE, "Cmd": COMMAND, "HostConfig": shared})
+            host = sample.container["HostConfig"] | shared
+            return sandbox, await docker.containers.run(sample.container | {"HostConfig": host})
 
     async def remove(sandbox: DockerContainer, container: DockerContainer) -> None:
         async with slots:
             await container.stop()
             await container.delete(v=True)
-            await engine.remove_sandbox(docker, sandbox.id, ["bridge"])
+            await engine.remove_sandbox(docker, sandbox.id, sample.networks)
 
-    try:
-        began = time.monotonic()
-        pairs = await asyncio.gather(*(start() for _ in range(pods)))
-        running = time.monotonic()
-        await asyncio.gather(*(remove(*pair) for pair in pairs))
-        return running - began, time.monotonic() - running
-    finally:
-        await disconnect(docker)
-
-
-def deploy(daemon: Daemon, pods: int) -> None:
-    labels = {"app": "bench"}
-    containers = [{"name": "main", "image": IMAGE, "command": COMMAND}]
-    template = {"metadata": {"labels": labels}, "spec": {"containers": containers}}
-    spec = {"replicas": pods, "selector": {"matchLabels": labels}, "template": template}
-    manifest = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "bench"}, "spec": spec}
-    path = daemon.data_dir / "bench.json"
-    path.write_text(json.dumps(manifest))
-    daemon.podium("apply", "-f", str(path))
-    daemon.podium("rollout", "status", "deployment/bench", timeout=WAIT_SECONDS)
-
-
-def by_podium(daemon: Daemon, pods: int) -> tuple[float, float]:
-    """Seconds until all pods are Ready, and until they are gone."""
     began = time.monotonic()
-    deploy(daemon, pods)
-    ready = time.monotonic()
-    daemon.podium("delete", "deployment/bench", "--cascade=foreground", timeout=WAIT_SECONDS)
-    return ready - began, time.monotonic() - ready
+    pairs = await asyncio.gather(*(start() for _ in range(pods)))
+    running = time.monotonic()
+    await asyncio.gather(*(remove(*pair) for pair in pairs))
+    return running - began, time.monotonic() - running
 
 
-def idle_share(daemon: Daemon) -> float:
+async def idle_share(podium: Podium, pid: int) -> float:
     """The share of a core that the whole daemon uses while nothing changes."""
-    deploy(daemon, IDLE_PODS)
-    before = cpu_seconds(daemon.record().pid)
-    time.sleep(IDLE_SECONDS)
-    return (cpu_seconds(daemon.record().pid) - before) / IDLE_SECONDS
+    await podium.deploy(IDLE_PODS)
+    before = cpu_seconds(pid)
+    await asyncio.sleep(IDLE_SECONDS)
+    return (cpu_seconds(pid) - before) / IDLE_SECONDS
+
+
+async def measure(daemon: Daemon, folder: Path, pods: int, rounds: int) -> None:
+    async with contextlib.AsyncExitStack() as stack:
+        engine = Engine()
+        docker = engine.connect()
+        stack.push_async_callback(disconnect, docker)
+        transport = HttpTransport(kubeconfig.load(daemon.kubeconfig))
+        stack.push_async_callback(transport.close)
+        podium = Podium(transport)
+        sample = await take_sample(podium, docker, folder)
+        times = [
+            (await podium.deploy(pods), await podium.delete(), *await engine_alone(engine, docker, sample, pods))
+            for _ in range(rounds)
+        ]
+        ready, gone, started, removed = map(statistics.median, zip(*times, strict=True))
+        print(f"start:   Podium {ready:.1f} s, engine {started:.1f} s, ratio of rates {started / ready:.2f}")
+        print(f"removal: Podium {gone:.1f} s, engine {removed:.1f} s, ratio of rates {removed / gone:.2f}")
+        print(f"{IDLE_PODS} pods at rest: {await idle_share(podium, daemon.record().pid):.1%} of a core")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--pods", type=int, default=50)
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=5)
     options = parser.parse_args()
     require_docker()
-    with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:
-        daemon = Daemon(Path(folder), "docker", Path("kubectl"))
+    with tempfile.TemporaryDirectory(prefix="podium-bench-") as data, tempfile.TemporaryDirectory() as copies:
+        daemon = Daemon(Path(data), "docker", Path("kubectl"))
         daemon.up()
         try:
-            rounds = [
-                (*by_podium(daemon, options.pods), *asyncio.run(engine_alone(options.pods)))
-                for _ in range(options.rounds)
-            ]
-            ready, gone, started, removed = map(statistics.median, zip(*rounds, strict=True))
-            print(f"start:   Podium {ready:.1f} s, engine {started:.1f} s, ratio of rates {started / ready:.2f}")
-            print(f"removal: Podium {gone:.1f} s, engine {removed:.1f} s, ratio of rates {removed / gone:.2f}")
-            print(f"{IDLE_PODS} pods at rest: {idle_share(daemon):.1%} of a core")
+            asyncio.run(measure(daemon, Path(copies), options.pods, options.rounds))
         finally:
             daemon.down()
 
