@@ -391,9 +391,10 @@ class DockerRuntime:
                 raise
 
     async def stop_container(self, container_id: str) -> None:
-        with contextlib.suppress(NoSuchContainer):
-            shown = await self._show(container_id)
-            await self._signal(container_id, shown["Config"].get("StopSignal") or "SIGTERM")
+        async with self._engine.stopping():
+            with contextlib.suppress(NoSuchContainer):
+                shown = await self._show(container_id)
+                await self._signal(container_id, shown["Config"].get("StopSignal") or "SIGTERM")
 
     async def kill_container(self, container_id: str) -> None:
         await self._signal(container_id, "SIGKILL")
