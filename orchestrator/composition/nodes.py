@@ -50,7 +50,7 @@ DOCKER_BRIDGE = "docker0"
 PULLED = "pulled_images.json"
 """The file that lists pulled images. It is beside the nodes' directories; no node can have this name."""
 MANY_NODES = 10
-"""Above this many nodes, kubelets record only warning Events: nobody reads the normal Events of thousands of pods."""
+"""Above this many nodes, kubelets report less (``NodeConfig.normal_events``): nobody reads it for thousands of pods."""
 
 if TYPE_CHECKING:
     from orchestrator.client.node_usage import Disk

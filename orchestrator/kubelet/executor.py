@@ -335,9 +335,13 @@ class Executor:
         await self._kill(record.observed.of(step.name), record.observed.containers[step.name].id)
 
     async def _signal(self, memory: Memory, container_id: str) -> None:
+        """Send the stop signal. If the runtime is slow to send it, the container still gets time to react."""
         assert memory.stopping is not None
-        memory.stopping = replace(memory.stopping, asked=True)
+        stopping = memory.stopping = replace(memory.stopping, asked=True)
+        owed = min(MIN_GRACE_SECONDS, max(stopping.deadline, stopping.spared_until) - self._clock.time())
         await self._runtime.stop_container(container_id)
+        if self._runtime.waits:
+            memory.stopping = replace(stopping, spared_until=self._clock.time() + owed)
 
     async def _kill(self, memory: Memory, container_id: str) -> None:
         assert memory.stopping is not None
@@ -362,7 +366,7 @@ class Executor:
             await self._runtime.remove_container(container_id)
 
     async def _remove_pod(self, record: Record, step: action.RemovePod) -> None:
-        if not record.observed.gone and (self._runtime.waits or _is_ending_told(record)):
+        if not record.observed.gone and (self._runtime.waits or self._report.is_detailed or _needs_last_status(record)):
             record.final = encode_part(pod_status(record.pod(), record.observed, self._host, self._clock.time()))
         await self._runtime.remove_pod(record.uid)
         await self._materials.forget(record.uid)
@@ -377,8 +381,8 @@ class Executor:
         return sandbox.ip if sandbox is not None and sandbox.ip else self._host.ip
 
 
-def _is_ending_told(record: Record) -> bool:
-    """Whether a simulated pod gets a last status before its object is deleted, as every real one does.
+def _needs_last_status(record: Record) -> bool:
+    """Whether a pod gets a last status before its object is deleted even on a node of a large simulated cluster.
 
     Finalizers, Jobs and failures need it. It is skipped for a pod with ``restartPolicy: Always`` whose containers
     exited with 0, which saves one of the three writes of a deletion.

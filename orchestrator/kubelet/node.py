@@ -49,7 +49,8 @@ class NodeConfig(msgspec.Struct, frozen=True):
     kubelet_port: int = KUBELET_PORT
     register: bool = True
     normal_events: bool = True
-    """Whether to record Events such as Pulled, Created and Started, in addition to warnings."""
+    """Whether to record Events such as Pulled, Created and Started, in addition to warnings, and to write the last
+    status of every simulated pod that is deleted."""
     cluster_dns: tuple[str, ...] = ()
     cluster_domain: str = "cluster.local"
     first: bool = True

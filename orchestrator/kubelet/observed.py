@@ -37,8 +37,8 @@ class Stopping(msgspec.Struct, frozen=True, gc=False):
     asked: bool = False
     killed: bool = False
     spared_until: float = 0.0
-    """The container is not killed before this time: if its hook took the whole grace period, it can still end by the
-    stop signal."""
+    """The container is not killed before this time: if its hook took the whole grace period, or the runtime was
+    slow, it can still end by the stop signal."""
 
 
 class Memory(msgspec.Struct, gc=False):

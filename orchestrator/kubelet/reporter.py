@@ -15,6 +15,11 @@ class Reporter:
         self._recorder = recorder
         self._normal = normal
 
+    @property
+    def is_detailed(self) -> bool:
+        """False on the nodes of a large cluster, which report only what is needed."""
+        return self._normal
+
     def normal(self, record: Record, reason: str, message: str, container: str = "") -> None:
         if self._normal:
             self._recorder.event(_about(record, container), NORMAL, reason, message)

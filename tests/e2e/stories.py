@@ -155,6 +155,7 @@ STORIES = [
         spec="terminationGracePeriodSeconds: 2",
         then="delete",
     ),
+    story("deleted-and-ends-well", "deleting, Succeeded", then="delete"),
     story("deleted-and-done", "deleting, Succeeded", spec=NEVER, then="delete"),
     story(
         "out-of-memory",

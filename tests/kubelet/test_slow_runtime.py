@@ -17,6 +17,7 @@ from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.node_usage import NodeStats
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import Recorder
+from orchestrator.kubelet.end import MIN_GRACE_SECONDS
 from orchestrator.kubelet.heartbeats import Heartbeats
 from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.materials import BareMaterials
@@ -166,6 +167,30 @@ async def test_a_deleted_pod_that_ended_well_has_a_last_status(node: Node) -> No
     await asyncio.sleep(START_SECONDS)
     assert node.api.requests["patch pods/status"] == before + 1
     assert await node.runtime.pods() == []
+
+
+async def test_a_container_whose_stop_signal_is_late_has_time_to_end(node: Node, monkeypatch) -> None:
+    times = []
+
+    async def slow_stop(container_id: str) -> None:
+        await asyncio.sleep(10)
+        times.append(node.clock.time())
+
+    async def kill(container_id: str, kill=node.runtime.kill_container) -> None:
+        times.append(node.clock.time())
+        await kill(container_id)
+
+    monkeypatch.setattr(node.runtime, "stop_container", slow_stop)
+    monkeypatch.setattr(node.runtime, "kill_container", kill)
+    await node.create("web")
+    await asyncio.sleep(2 * START_SECONDS)
+    pod = await node.client.get(PODS, "web", "default")
+    pod["metadata"] |= {"deletionTimestamp": "2026-01-01T00:00:09Z", "deletionGracePeriodSeconds": 5}
+    node.api._commit("core/pods/default/web", pod)
+    node.api._tell()
+    await asyncio.sleep(20)
+    signalled, killed = times
+    assert killed - signalled == pytest.approx(MIN_GRACE_SECONDS, abs=0.1)
 
 
 async def test_a_runtime_that_does_not_answer_is_named_by_the_node(node: Node) -> None:
