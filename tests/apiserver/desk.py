@@ -62,6 +62,7 @@ GROUPS |= {
     "podcertificaterequests": ("certificates.k8s.io", "v1"),
     "clusterrolebindings": GROUPS["roles"],
     "controllerrevisions": ("apps", "v1"),
+    "resourceclaims": ("resource.k8s.io", "v1"),
     "apiservices": ("apiregistration.k8s.io", "v1"),
 }
 

@@ -272,7 +272,7 @@ CONTROLLERS: dict[str, tuple[Row, ...]] = {
         (READ, "", "pods"),
         ("update", "", "pods/finalizers"),
         ("create delete get list patch update watch", "resource.k8s.io", "resourceclaims"),
-        ("patch update", "resource.k8s.io", "resourceclaims/status"),
+        ("patch update", "resource.k8s.io", "resourceclaims/binding resourceclaims/status"),
         (READ, "resource.k8s.io", "resourceclaimtemplates"),
         ("patch update", "", "pods/status"),
         EVENTS,

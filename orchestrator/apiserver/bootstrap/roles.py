@@ -133,7 +133,7 @@ COMPONENTS: dict[str, tuple[Row, ...]] = {
             "resource.k8s.io",
             "deviceclasses resourceslices resourceclaims resourceclaimtemplates devicetaintrules",
         ),
-        ("patch update", "resource.k8s.io", "resourceclaims resourceclaims/status"),
+        ("patch update", "resource.k8s.io", "resourceclaims resourceclaims/binding resourceclaims/status"),
         ("create delete", "resource.k8s.io", "resourceclaims"),
     ),
     "system:kube-controller-manager": (

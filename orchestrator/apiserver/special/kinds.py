@@ -9,6 +9,7 @@ from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apiserver.authorizer import Authorizer
 from orchestrator.apiserver.mirror import Mirror
 from orchestrator.apiserver.special.allocator import Allocator
+from orchestrator.apiserver.special.claim_status import ClaimStatus
 from orchestrator.apiserver.special.devices import GROUP as DEVICES
 from orchestrator.apiserver.special.devices import check_devices
 from orchestrator.apiserver.special.ephemeral import check_pod
@@ -38,6 +39,7 @@ class Guards:
         self._mirror = mirror
         self._authorizer = authorizer
         self._allocator = allocator
+        self.claim_status = ClaimStatus(authorizer)
 
     def check(self, write: Write) -> None:
         """Raises ``StatusError`` for what the caller may not put into an object of this kind."""

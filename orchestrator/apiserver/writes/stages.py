@@ -34,6 +34,7 @@ from orchestrator.apiserver.conversion.converter import Converter
 from orchestrator.apiserver.conversion.views import missing, prepare
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.objects import index_fields, rules_of
+from orchestrator.apiserver.special.claim_status import is_claim_status
 from orchestrator.apiserver.special.ephemeral import only_ephemeral
 from orchestrator.apiserver.special.kinds import Guards
 from orchestrator.apiserver.special.resize import only_resize
@@ -58,6 +59,7 @@ class Case(NamedTuple):
 
     action: Action
     resource: Resource
+    subresource: str
     plugins: tuple[Plugin, ...]
 
     def has(self, *, mutates: bool, outside: bool) -> bool:
@@ -108,6 +110,10 @@ def _is_custom(case: Case) -> bool:
     return isinstance(case.resource, CustomResource)
 
 
+def _is_claim_status(case: Case) -> bool:
+    return is_claim_status(case.resource, case.subresource)
+
+
 def _lacks_old(write: Write) -> bool:
     return write.old is None and write.current is not None and not write.action.creates
 
@@ -127,8 +133,8 @@ class Stage(NamedTuple):
     """The name of a method of ``Stages``."""
     mark: str
     applies: Callable[[Case], bool] = lambda case: True
-    asks: Callable[[Write], bool] | None = None
-    """Whether a write has to wait at all, for stages that run ``OUTSIDE``."""
+    asks: Callable[[Write], bool] | str | None = None
+    """Whether a write has to wait at all, for stages that run ``OUTSIDE``. A string names a method of ``Stages``."""
 
 
 STAGES = (
@@ -142,6 +148,8 @@ STAGES = (
     Stage("fold", PLAIN, lambda case: case.action.fold is not None),
     Stage("prepare", PLAIN, lambda case: case.action.prepares),
     Stage("stored_version", PLAIN, lambda case: case.action.encodes and case.has_form),
+    Stage("claim_permissions_outside", OUTSIDE, _is_claim_status, "claim_permissions_wait"),
+    Stage("claim_permissions", PLAIN, _is_claim_status),
     Stage("schema", PLAIN, lambda case: case.action.prepares and not _is_custom(case)),
     Stage("schema_in_slices", OUTSIDE, lambda case: case.action.prepares and _is_custom(case), takes_long),
     Stage("validated_versions", OUTSIDE, _has_webhook, lambda write: bool(missing(write, _validated(write)))),
@@ -232,9 +240,9 @@ class Stages:
             for each in self._plugins
             if (restricted or not each.of_nodes) and each.handles(action.operation, resource, subresource)
         )
-        case = Case(action, resource, plugins)
+        case = Case(action, resource, subresource, plugins)
         steps = tuple(
-            (stage.asks, getattr(self, stage.name))
+            (getattr(self, stage.asks) if isinstance(stage.asks, str) else stage.asks, getattr(self, stage.name))
             for stage in STAGES[: 1 + [stage.name for stage in STAGES].index("change")]
             if stage.applies(case)
         )
@@ -398,6 +406,17 @@ class Stages:
         its.default(write.new)
         if write.current is not None and write.old is not None:
             write.old = self._known.decode(write.current)
+
+    def claim_permissions_wait(self, write: Write) -> bool:
+        return self._guards.claim_status.waits(write)
+
+    async def claim_permissions_outside(self, write: Write) -> None:
+        await self._guards.claim_status.fetch(write)
+
+    def claim_permissions(self, write: Write) -> None:
+        """Refuse the changes of a ResourceClaim's status that the caller may not make, with its other errors."""
+        if refused := self._guards.claim_status.errors(write):
+            validate(write, refused)
 
     def schema(self, write: Write) -> None:
         validate(write)

@@ -4,6 +4,7 @@ slices."""
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 
 from orchestrator.api.custom.expressions import Slices, Unfinished
 from orchestrator.apimachinery import errors
@@ -17,14 +18,14 @@ from orchestrator.apiserver.writes.write import Write
 EVENTS = "events.k8s.io"
 
 
-def validate(write: Write) -> None:
+def validate(write: Write, earlier: Sequence[FieldError] = ()) -> None:
     """Validate the object by the rules of its kind, and add their warnings to the response. Raises Invalid with all
-    errors."""
+    errors, of which ``earlier`` are the first."""
     assert write.new is not None
     found = _faults(write, write.new, write.old)
-    if found:
+    if found or earlier:
         resource = write.plan.stored
-        raise errors.invalid(resource.group, resource.kind, write.new["metadata"].get("name", ""), found)
+        raise errors.invalid(resource.group, resource.kind, write.new["metadata"].get("name", ""), [*earlier, *found])
     its = rules_of(write.plan.checked)
     if its.warn is not None and not write.call.subresource:
         write.call.warnings.extend(its.warnings(write.new, write.old))

@@ -13,6 +13,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import Identity, Verb
 from tests.apiserver.desk import Desk, body_of, desk, request
 from tests.apiserver.outside import Outside, outside
+from tests.apiserver.special.test_claim_status import GPU, allocated_claim, change, report
 
 pytestmark = pytest.mark.real_loop
 RBAC = {"type": "RBAC", "name": "rbac"}
@@ -69,6 +70,22 @@ async def test_a_webhook_allows_denies_or_leaves_it_to_others(tmp_path: Path) ->
             review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
             answer = await api.ask(request(Verb.CREATE, "subjectaccessreviews", body=review, namespace=""))
             assert body_of(answer)["status"] == {"allowed": True, "reason": "I know jane"}
+
+
+async def test_a_webhook_decides_about_the_parts_of_a_claims_status(tmp_path: Path) -> None:
+    def all_but_binding(body: Any) -> Any:
+        return {"status": {"allowed": body["spec"]["resourceAttributes"]["subresource"] != "binding", "reason": "no"}}
+
+    async with outside(tmp_path) as program:
+        program.answers["/authorize"] = all_but_binding
+        async with desk(config(program, tmp_path, RBAC)) as api:
+            await allocated_claim(api)
+            assert (await change(user(api, "jane"), devices=[report(GPU)])).code == 200
+            asked = program.asked[-1][1]["spec"]["resourceAttributes"]
+            assert (asked["verb"], asked["subresource"], asked["name"]) == ("arbitrary-node:patch", "driver", GPU)
+            refused = await change(user(api, "jane"), allocation=None, devices=None)
+            assert refused.code == 422
+            assert body_of(refused)["message"].endswith("at the cluster scope: no")
 
 
 async def test_conditions_decide_who_is_asked(tmp_path: Path) -> None:
