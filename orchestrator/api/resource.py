@@ -7,7 +7,7 @@ from typing import Any
 from orchestrator.api.cells import age_of, columns, name_and_age, name_of
 from orchestrator.api.devices.claims import claim_errors, class_errors, template_errors
 from orchestrator.api.devices.slices import slice_changes, slice_errors
-from orchestrator.api.devices.status import status_errors
+from orchestrator.api.devices.status import drop_deallocated, status_errors
 from orchestrator.api.devices.taints import rule_errors
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.apimachinery.encoded import Object
@@ -91,6 +91,7 @@ RULES = (
         kind="ResourceClaim",
         has_status=True,
         default=_default_claim,
+        status=drop_deallocated,
         check_new=claim_errors,
         check_update=_spec_fixed,
         check_status=status_errors,

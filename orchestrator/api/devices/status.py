@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from orchestrator.api.devices.allocation import MAX_CONSUMERS, MAX_DEVICES, device_id, results
+from orchestrator.api.devices.allocation import MAX_CONSUMERS, MAX_DEVICES, DeviceId, device_id, results
 from orchestrator.api.devices.claims import Names, reference_errors, request_names
 from orchestrator.api.devices.names import device_name, driver_name, listed, pool_name
 from orchestrator.apimachinery.encoded import Object
@@ -13,13 +13,32 @@ from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidd
 _STATUS = Path("status")
 
 
+def drop_deallocated(new: Object, old: Object) -> None:
+    """Removes the devices that this write deallocates from ``status.devices``. Other stray entries stay invalid."""
+    status = new.get("status") or {}
+    if not status.get("devices"):
+        return
+    freed = _allocated(old.get("status") or {}) - _allocated(status)
+    kept = [device for device in status["devices"] if _share_id(device) not in freed]
+    others = {field: value for field, value in status.items() if field != "devices"}
+    new["status"] = status | {"devices": kept} if kept else others
+
+
+def _allocated(status: Object) -> set[tuple[DeviceId, str | None]]:
+    return {_share_id(each) for each in results(status.get("allocation"))}
+
+
+def _share_id(device: Object) -> tuple[DeviceId, str | None]:
+    return device_id(device), device.get("shareID")
+
+
 def status_errors(new: Object, old: Object) -> list[FieldError]:
     status, before = new.get("status") or {}, old.get("status") or {}
     errors = _consumer_errors(status, before, deleting=bool(new["metadata"].get("deletionTimestamp")))
     allocation = status.get("allocation")
-    allocated = {(*device_id(each), each.get("shareID")) for each in results(allocation)}
+    allocated = _allocated(status)
     for index, device in enumerate(status.get("devices") or ()):
-        if (*device_id(device), device.get("shareID")) not in allocated:
+        if _share_id(device) not in allocated:
             text = "must be an allocated device in the claim"
             errors.append(invalid(_STATUS.child("devices").index(index), "/".join(device_id(device)), text))
     if allocation is None:

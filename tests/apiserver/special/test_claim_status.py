@@ -17,6 +17,7 @@ CLAIMS = "resourceclaims"
 GPU, NIC = "gpu.example.com", "nic.example.com"
 ACCOUNT = "system:serviceaccount:default:driver"
 CONSUMER = {"resource": "pods", "name": "p", "uid": "1"}
+SHARE = "11111111-2222-4333-8444-555555555555"
 BY_NAME = {"key": "metadata.name", "operator": "In", "values": ["n1"]}
 ON_NODE = {"matchFields": [BY_NAME]}
 
@@ -197,3 +198,18 @@ async def test_the_default_roles_bind_and_deallocate_but_report_no_devices(api: 
     assert (await change(api.as_(user), reservedFor=[CONSUMER])).code == 200
     assert (await change(api.as_(user), devices=None)).code == 422
     assert (await api.as_(user).update(CLAIMS, await api.get(CLAIMS, "c") | {"status": {}}, "status")).code == 200
+
+
+async def test_deallocation_drops_what_the_drivers_reported(api: Desk) -> None:
+    await allocated_claim(api, devices=[report(GPU), report(NIC)])
+    assert (await change(api.as_("system:kube-scheduler"), allocation=None)).code == 200
+    assert not (await api.get(CLAIMS, "c")).get("status")
+
+
+@pytest.mark.parametrize("stray", [report("other.example.com"), report(GPU, shareID=SHARE)])
+async def test_deallocation_refuses_a_device_that_was_never_allocated(api: Desk, stray: Object) -> None:
+    await allocated_claim(api, devices=[report(GPU)])
+    before = await api.get(CLAIMS, "c")
+    found = causes(await change(api, allocation=None, devices=[report(GPU), stray]))
+    assert [field for field, _ in found] == ["status.devices[0]"]
+    assert await api.get(CLAIMS, "c") == before
