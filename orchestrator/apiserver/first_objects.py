@@ -1,4 +1,4 @@
-"""Creates the objects that a cluster starts with, where they are missing."""
+"""Creates the objects that a cluster starts with, and updates those that an earlier release wrote."""
 
 from __future__ import annotations
 
@@ -14,15 +14,19 @@ from orchestrator.apiserver.aggregation.front_proxy import merged
 from orchestrator.apiserver.bootstrap.endpoints import NAME, NAMESPACE
 from orchestrator.apiserver.bootstrap.flow_control import OBSOLETE, corrections
 from orchestrator.apiserver.bootstrap.objects import api_service, widened
+from orchestrator.apiserver.bootstrap.role_updates import binds_another_role, completed
 from orchestrator.apiserver.cause import cause_of
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.endpoint_reconciler import RECONCILE_SECONDS
 from orchestrator.apiserver.flowcontrol.control import GROUP as FLOW_GROUP
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import Storage, encoded_of
-from orchestrator.store.protocol import Change, Outcome
+from orchestrator.store.protocol import Change, Outcome, Value
 
 API_SERVICE = object_key("", "services", NAMESPACE, NAME)
+MAX_ATTEMPTS = 5
+"""How often a start reads and writes the default objects. A conflict with another member needs two attempts."""
+EXPECTED = (Outcome.DONE, Outcome.CONFLICT, Outcome.NO_SPACE)
 
 
 class FirstObjects:
@@ -33,7 +37,7 @@ class FirstObjects:
         self._new_uid = new_uid
 
     async def create(self, objects: Iterable[Object]) -> None:
-        """Create the missing objects, in one proposal. Raises ``StatusError``."""
+        """Create the missing objects and update the outdated ones, in one proposal. Raises ``StatusError``."""
         wanted = {}
         for obj in objects:
             group, _, version = obj["apiVersion"].rpartition("/")
@@ -41,29 +45,50 @@ class FirstObjects:
             assert resource is not None, obj["kind"]
             metadata = obj["metadata"]
             wanted[object_key(group, resource.plural, metadata.get("namespace", ""), metadata["name"])] = obj
+        for _ in range(MAX_ATTEMPTS):
+            changes = await self._changes(wanted)
+            results = list(zip(changes, await self._storage.commit(changes), strict=True))
+            assert all(result.outcome in EXPECTED for _, result in results)
+            if any(result.outcome == Outcome.NO_SPACE for _, result in results):
+                # The server has to start all the same: users make room by deleting objects through it.
+                self._context.log.warning("default objects are out of date", reason="the store is full")
+                return
+            # A create that conflicts needs no second attempt: another member has just made the same object.
+            if not any(change.expect and result.outcome == Outcome.CONFLICT for change, result in results):
+                return
+        self._context.log.warning("default objects are out of date", reason="other writers keep changing them")
+
+    async def _changes(self, wanted: dict[str, Object]) -> list[Change]:
+        """The writes that the store needs now. Each applies only to the revision that was read."""
         obsolete = [object_key(FLOW_GROUP, "flowschemas", "", name) for name in OBSOLETE]
         held = (await self._storage.get([*wanted, *obsolete])).values
         stamp = rfc3339(self._context.clock.time())
         changes = []
         for (key, obj), value in zip(wanted.items(), held, strict=False):
-            if value is not None and obj["kind"] == "ConfigMap":
-                trusting = merged(encoded_of(value).decode(), obj["data"])
-                if trusting is not None:
-                    changes.append(Change(key, encode(trusting).parts(), expect=value.mod_revision))
-            if value is not None and obj["kind"] == "ServiceCIDR":
-                wider = widened(encoded_of(value).decode(), obj)
-                if wider is not None:
-                    changes.append(Change(key, encode(wider).parts(), expect=value.mod_revision))
-            if value is None:
-                obj["metadata"] = obj["metadata"] | {"uid": self._new_uid(), "creationTimestamp": stamp}
-                its = rules(obj["apiVersion"].rpartition("/")[0], obj["kind"])
-                if its.has_status and "status" not in obj:
-                    obj["status"] = its.initial_status(obj)
-                changes.append(Change(key, encode(obj).parts(), expect=0, cause=cause_of(None, "bootstrap")))
-        changes += corrections([value for value in held if value and value.key.startswith(FLOW_GROUP)])
-        if changes:
-            results = await self._storage.commit(changes)
-            assert all(result.outcome in (Outcome.DONE, Outcome.CONFLICT) for result in results)
+            new = self._new(obj, stamp) if value is None else self._updated(value, obj, stamp)
+            if new is not None:
+                expect = 0 if value is None else value.mod_revision
+                changes.append(Change(key, encode(new).parts(), expect=expect, cause=cause_of(None, "bootstrap")))
+        return changes + corrections([value for value in held if value and value.key.startswith(FLOW_GROUP)])
+
+    def _new(self, obj: Object, stamp: str) -> Object:
+        new = obj | {"metadata": obj["metadata"] | {"uid": self._new_uid(), "creationTimestamp": stamp}}
+        its = rules(obj["apiVersion"].rpartition("/")[0], obj["kind"])
+        if its.has_status and "status" not in new:
+            new["status"] = its.initial_status(new)
+        return new
+
+    def _updated(self, value: Value, obj: Object, stamp: str) -> Object | None:
+        """What replaces the stored ``value`` of the default object ``obj``; None if it stays."""
+        match obj["kind"]:
+            case "ConfigMap":
+                return merged(encoded_of(value).decode(), obj["data"])
+            case "ServiceCIDR":
+                return widened(encoded_of(value).decode(), obj)
+            case "ClusterRole" | "ClusterRoleBinding" | "Role" | "RoleBinding":
+                held = encoded_of(value).decode()
+                return self._new(obj, stamp) if binds_another_role(held, obj) else completed(held, obj)
+        return None
 
     def keep_service(self, config: ServerConfig) -> Callable[[str, object, object], None]:
         """Returns a Service listener that recreates a deleted ``default/kubernetes``, like kube-apiserver."""

@@ -11,6 +11,9 @@ from pathlib import Path
 import pytest
 
 from orchestrator import Cluster
+from orchestrator.apiserver.bootstrap.controller_roles import controller_roles
+from orchestrator.apiserver.bootstrap.roles import roles_and_bindings
+from orchestrator.apiserver.rbac import Rule, covers
 
 ARCHIVE = Path(__file__).with_name("released") / "format-3.tar.xz"
 MOVING = {"resourceVersion", "generation", "annotations"}
@@ -52,3 +55,16 @@ async def test_a_released_data_directory_opens_whole(tmp_path: Path) -> None:
         scaled = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": {"replicas": 5}}
         await cluster.apply(scaled, namespace="shop")
         await cluster.wait("deployment/web", lambda web: web.status.get("readyReplicas") == 5, namespace="shop")
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_the_roles_of_a_released_data_directory_get_the_permissions_of_this_release(tmp_path: Path) -> None:
+    with tarfile.open(ARCHIVE) as archive:
+        archive.extractall(tmp_path, filter="data")
+    async with Cluster(data_dir=tmp_path, nodes=2) as cluster:
+        for default in (*roles_and_bindings(), *controller_roles()):
+            name = f"{default['kind']}/{default['metadata']['name']}"
+            found = dict(await cluster.get(name))
+            assert not covers(map(Rule.of, found.get("rules", ())), map(Rule.of, default.get("rules", ()))), name
+            assert found.get("subjects", []) == default.get("subjects", []), name

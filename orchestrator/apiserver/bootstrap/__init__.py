@@ -2,5 +2,5 @@
 
 Called by ``ApiServer`` at its start. Pure. Reading order: ``roles`` (ClusterRoles of users and components),
 ``controller_roles``, ``endpoints`` (endpoints of the Service ``default/kubernetes``), ``objects`` (all other objects,
-and the complete list).
+and the complete list), ``role_updates`` (what stored roles and bindings lack after an upgrade).
 """

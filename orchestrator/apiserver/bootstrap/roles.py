@@ -5,6 +5,8 @@ from __future__ import annotations
 from orchestrator.apimachinery.encoded import Object
 
 RBAC = "rbac.authorization.k8s.io"
+AUTO_UPDATE = "rbac.authorization.kubernetes.io/autoupdate"
+"""Unless this annotation is "false", each start of the server completes a default role or binding."""
 READ = "get list watch"
 WRITE = "create delete deletecollection patch update"
 EVENTS = ("create patch update", " events.k8s.io", "events")
@@ -231,7 +233,7 @@ def rule(row: Row) -> Object:
 def metadata(name: str, **more: object) -> Object:
     return {
         "name": name,
-        "annotations": {f"{RBAC}/autoupdate": "true"},
+        "annotations": {AUTO_UPDATE: "true"},
         "labels": {"kubernetes.io/bootstrapping": "rbac-defaults", **more},
     }
 
