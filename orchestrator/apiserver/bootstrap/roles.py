@@ -5,6 +5,8 @@ from __future__ import annotations
 from orchestrator.apimachinery.encoded import Object
 
 RBAC = "rbac.authorization.k8s.io"
+AUTO_UPDATE = "rbac.authorization.kubernetes.io/autoupdate"
+"""Unless this annotation is "false", each start of the server completes a default role or binding."""
 READ = "get list watch"
 WRITE = "create delete deletecollection patch update"
 EVENTS = ("create patch update", " events.k8s.io", "events")
@@ -133,7 +135,7 @@ COMPONENTS: dict[str, tuple[Row, ...]] = {
             "resource.k8s.io",
             "deviceclasses resourceslices resourceclaims resourceclaimtemplates devicetaintrules",
         ),
-        ("patch update", "resource.k8s.io", "resourceclaims resourceclaims/status"),
+        ("patch update", "resource.k8s.io", "resourceclaims resourceclaims/binding resourceclaims/status"),
         ("create delete", "resource.k8s.io", "resourceclaims"),
     ),
     "system:kube-controller-manager": (
@@ -231,7 +233,7 @@ def rule(row: Row) -> Object:
 def metadata(name: str, **more: object) -> Object:
     return {
         "name": name,
-        "annotations": {f"{RBAC}/autoupdate": "true"},
+        "annotations": {AUTO_UPDATE: "true"},
         "labels": {"kubernetes.io/bootstrapping": "rbac-defaults", **more},
     }
 
