@@ -71,7 +71,7 @@ def stop_one(name: str, observed: Observed, now: float, deadline: float, steps: 
     if stopping is None:
         steps.actions.append(action.StopContainer(name, deadline, message))
         return
-    deadline = max(min(deadline, stopping.deadline), stopping.spared_until)
+    deadline = max(min(deadline, stopping.deadline), stopping.spared_until) + stopping.late
     if stopping.killed:
         return
     if now >= deadline:

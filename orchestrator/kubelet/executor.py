@@ -335,13 +335,12 @@ class Executor:
         await self._kill(record.observed.of(step.name), record.observed.containers[step.name].id)
 
     async def _signal(self, memory: Memory, container_id: str) -> None:
-        """Send the stop signal. If the runtime is slow to send it, the container still gets time to react."""
         assert memory.stopping is not None
         stopping = memory.stopping = replace(memory.stopping, asked=True)
-        owed = min(MIN_GRACE_SECONDS, max(stopping.deadline, stopping.spared_until) - self._clock.time())
+        began = self._clock.monotonic()
         await self._runtime.stop_container(container_id)
         if self._runtime.waits:
-            memory.stopping = replace(stopping, spared_until=self._clock.time() + owed)
+            memory.stopping = replace(stopping, late=self._clock.monotonic() - began)
 
     async def _kill(self, memory: Memory, container_id: str) -> None:
         assert memory.stopping is not None

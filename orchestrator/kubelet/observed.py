@@ -37,8 +37,10 @@ class Stopping(msgspec.Struct, frozen=True, gc=False):
     asked: bool = False
     killed: bool = False
     spared_until: float = 0.0
-    """The container is not killed before this time: if its hook took the whole grace period, or the runtime was
-    slow, it can still end by the stop signal."""
+    """The container is not killed before this time: if its hook took the whole grace period, it can still end by the
+    stop signal."""
+    late: float = 0.0
+    """The seconds that the runtime needed to send the stop signal. They do not count for the grace period."""
 
 
 class Memory(msgspec.Struct, gc=False):

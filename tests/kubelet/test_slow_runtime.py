@@ -17,7 +17,6 @@ from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.node_usage import NodeStats
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import Recorder
-from orchestrator.kubelet.end import MIN_GRACE_SECONDS
 from orchestrator.kubelet.heartbeats import Heartbeats
 from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.materials import BareMaterials
@@ -169,7 +168,7 @@ async def test_a_deleted_pod_that_ended_well_has_a_last_status(node: Node) -> No
     assert await node.runtime.pods() == []
 
 
-async def test_a_container_whose_stop_signal_is_late_has_time_to_end(node: Node, monkeypatch) -> None:
+async def test_a_container_whose_stop_signal_is_late_has_its_whole_grace_period(node: Node, monkeypatch) -> None:
     times = []
 
     async def slow_stop(container_id: str) -> None:
@@ -190,7 +189,7 @@ async def test_a_container_whose_stop_signal_is_late_has_time_to_end(node: Node,
     node.api._tell()
     await asyncio.sleep(20)
     signalled, killed = times
-    assert killed - signalled == pytest.approx(MIN_GRACE_SECONDS, abs=0.1)
+    assert killed - signalled == pytest.approx(5, abs=0.1)
 
 
 async def test_a_runtime_that_does_not_answer_is_named_by_the_node(node: Node) -> None:

@@ -9,6 +9,7 @@ from contextlib import AbstractAsyncContextManager
 from typing import TYPE_CHECKING
 
 from orchestrator.kubelet.runtime.docker.address import Address, find_address
+from orchestrator.kubelet.runtime.docker.pace import Pace
 from orchestrator.kubelet.runtime.docker.turns import Turns
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
@@ -19,10 +20,10 @@ MAX_STARTS = 8
 """The most sandboxes and containers that are started concurrently."""
 MAX_NETWORKS = 4
 """The most sandboxes that join the network at once, or leave it before waiting joins get a turn. More are no faster."""
-MAX_STOPS = 2
+MAX_STOPS = 1
 """The most stop signals that are sent concurrently. If all containers of a burst ended at the same time, no sandbox
 could leave the network until then, and that is the slowest step of their removal."""
-STOP_SECONDS = 0.5
+STOP_SECONDS = 0.25
 """A stop signal that takes longer no longer counts for ``MAX_STOPS``, so that a hanging container delays no others."""
 REQUEST_SECONDS = 120.0
 """Timeout of a request that does not stream, like ``runtimeRequestTimeout`` of the Kubernetes kubelet."""
@@ -43,7 +44,7 @@ class Engine:
         self.starts = asyncio.Semaphore(MAX_STARTS)
         self._network = Turns(MAX_NETWORKS)
         self._one_leaves = asyncio.Lock()
-        self._stops = asyncio.Semaphore(MAX_STOPS)
+        self.stops = Pace(MAX_STOPS, STOP_SECONDS)
 
     def connect(self) -> aiodocker.Docker:
         """Create a client, which the caller closes with ``disconnect``.
@@ -74,15 +75,6 @@ class Engine:
     async def leaving(self) -> AsyncIterator[None]:
         """A context manager to hold while a sandbox leaves the network."""
         async with self._network.take("leave"), self._one_leaves:
-            yield
-
-    @contextlib.asynccontextmanager
-    async def stopping(self) -> AsyncIterator[None]:
-        """A context manager to hold while a container gets its stop signal."""
-        await self._stops.acquire()
-        with contextlib.ExitStack() as slot:
-            slot.callback(self._stops.release)
-            slot.callback(asyncio.get_running_loop().call_later(STOP_SECONDS, slot.close).cancel)
             yield
 
     async def remove_sandbox(self, docker: aiodocker.Docker, sandbox_id: str, networks: Iterable[str]) -> None:

@@ -14,7 +14,7 @@ import os
 import shutil
 from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
 from orchestrator.client.node_images import Image
@@ -23,6 +23,7 @@ from orchestrator.kubelet.runtime import pod_group
 from orchestrator.kubelet.runtime.docker import images, reading, specification
 from orchestrator.kubelet.runtime.docker.engine import Engine, disconnect, engine
 from orchestrator.kubelet.runtime.docker.image_users import ImageUsers
+from orchestrator.kubelet.runtime.docker.inspections import Inspections
 from orchestrator.kubelet.runtime.docker.localhost import open_localhost
 from orchestrator.kubelet.runtime.docker.logs import Closing, read_log
 from orchestrator.kubelet.runtime.docker.message import make_message, read_message
@@ -62,6 +63,8 @@ if TYPE_CHECKING:
     import aiodocker
 
 UNCONFINED = "unconfined"
+CHANGES = ("start", "die", "destroy", "oom")
+"""The events after which a container's state differs."""
 REOPEN_SECONDS = 1.0
 """Delay before the engine's event stream is opened again after an error."""
 MAX_STATS = 16
@@ -110,6 +113,7 @@ class DockerRuntime:
         self._messages: dict[str, str] = {}
         self._slots = asyncio.Semaphore(MAX_STATS)
         self._looks = asyncio.Semaphore(MAX_LOOKS)
+        self._inspections = Inspections()
 
     @property
     def _docker(self) -> aiodocker.Docker:
@@ -177,10 +181,14 @@ class DockerRuntime:
             # aiodocker does not close the response itself.
             query = self._docker._query("events", params={"filters": filters}, timeout=None)
             async with query as response, contextlib.aclosing(Closing(response)):
-                async for line in response.content:
-                    event = json.loads(line)
-                    if str(event.get("Action")) in ("start", "die", "destroy", "oom"):
-                        self._tell(event["Actor"]["Attributes"].get(POD_UID, ""))
+                with self._inspections.listening():
+                    async for line in response.content:
+                        self._heard(json.loads(line))
+
+    def _heard(self, event: dict[str, Any]) -> None:
+        if str(event.get("Action")) in CHANGES:
+            self._inspections.changed(event["Actor"]["ID"])
+            self._tell(event["Actor"]["Attributes"].get(POD_UID, ""))
 
     async def _pods_or_none(self) -> list[RuntimePod]:
         try:
@@ -230,7 +238,8 @@ class DockerRuntime:
         marks = [f"{OWNER}={self._owner}", *([label] if label else [])]
         with engine("EngineFailed"):
             listed = await self._docker.containers.list(all=True, filters=json.dumps({"label": marks}))
-        found = await asyncio.gather(*(self._look(one.id) for one in listed))
+        summaries = {one.id: (one["State"], one["NetworkSettings"]) for one in listed}
+        found = await asyncio.gather(*(self._inspections.of(*entry, self._look) for entry in summaries.items()))
         return sorted((shown for shown in found if shown is not None), key=lambda shown: str(shown["Created"]))
 
     async def _look(self, container_id: str) -> reading.Shown | None:
@@ -315,7 +324,7 @@ class DockerRuntime:
     async def _sandbox(self, pod_uid: str) -> reading.Shown:
         for shown in reversed(await self._shown(f"{POD_UID}={pod_uid}")):
             if reading.is_sandbox(shown["Config"]["Labels"]):
-                return shown
+                return await self._show(shown["Id"])  # The process id must not be that of an ended process.
         raise NoSuchContainer(f"the sandbox of pod {pod_uid}")
 
     async def remove_pod(self, pod_uid: str) -> None:
@@ -391,9 +400,9 @@ class DockerRuntime:
                 raise
 
     async def stop_container(self, container_id: str) -> None:
-        async with self._engine.stopping():
+        async with self._engine.stops.take():
             with contextlib.suppress(NoSuchContainer):
-                shown = await self._show(container_id)
+                shown = self._inspections.last(container_id) or await self._show(container_id)
                 await self._signal(container_id, shown["Config"].get("StopSignal") or "SIGTERM")
 
     async def kill_container(self, container_id: str) -> None:
