@@ -63,10 +63,10 @@ def run(options: argparse.Namespace) -> int:
 
 def stop(options: argparse.Namespace, data_dir: Path) -> int:
     record = datadir.read_record(data_dir)
+    up, reset = podium("up", options.data_dir), podium("reset", options.data_dir)
+    remains = f"pods of a killed daemon go on: `{up}` adopts them, `{reset}` ends them"
     if record is None:
-        killed = datadir.record_path(data_dir).exists()
-        up, reset = podium("up", options.data_dir), podium("reset", options.data_dir)
-        hint = f"; pods of a killed daemon go on: `{up}` adopts them, `{reset}` ends them" if killed else ""
+        hint = f"; {remains}" if was_killed(data_dir) else ""
         print(f"Podium is not running in {data_dir}{hint}")
         return 0
     began = time.monotonic()
@@ -77,12 +77,19 @@ def stop(options: argparse.Namespace, data_dir: Path) -> int:
     usual = MAX_GRACE_SECONDS if options.shutdown else GRACE_SECONDS
     deadline = began + (usual if options.grace_period is None else options.grace_period)
     wait(record, data_dir, deadline, podium("down --grace-period 0", options.data_dir))
+    if was_killed(data_dir):
+        raise CommandError(f"podium down: process {record.pid} crashed or was killed while it stopped; {remains}")
     kept = " · its containers keep running" if options.keep_containers else ""
     print(
         f"Podium is down after {duration(time.monotonic() - began)}{kept} · "
         f"data in {data_dir} ({podium('reset', options.data_dir)} deletes it)"
     )
     return 0
+
+
+def was_killed(data_dir: Path) -> bool:
+    """Whether the last daemon has ended without removing its record."""
+    return datadir.read_record(data_dir) is None and datadir.record_path(data_dir).exists()
 
 
 def wait(record: datadir.DaemonRecord, data_dir: Path, deadline: float, kill: str) -> None:

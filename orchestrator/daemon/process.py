@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import errno
+import faulthandler
 import json
 import os
 import resource
@@ -82,6 +83,8 @@ def tune() -> None:
     # Containers must be able to enter volume directories as other users. Secret files get their own mode.
     os.umask(0o022)
     _allow_many_files()
+    with suppress(OSError):  # Standard error may be no file.
+        faulthandler.enable()  # A crash in an extension module then leaves its traceback in the log.
 
 
 def _allow_many_files() -> None:
