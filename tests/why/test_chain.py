@@ -78,8 +78,9 @@ async def test_a_removed_pod_is_traced_to_the_user_who_scaled_down(cluster: Clus
         "the deployment controller changed replicaset/web-R",
         "spec.replicas: 1 -> 0",
         "the replicaset controller began to delete pod/web-R-P",
-        "the kubelet of node-1 removed pod/web-R-P",
+        "the kubelet of node-1 changed pod/web-R-P",
     ]
+    assert "the kubelet of node-1 removed pod/web-R-P" in told
 
 
 @pytest.mark.cluster(nodes=4, cpu="4")
