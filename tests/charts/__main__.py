@@ -97,7 +97,7 @@ def main() -> int:
     options = arguments()
     if options.kubeconfig is not None:
         return _report(Run(options, options.kubeconfig.absolute()), options.charts)
-    with cluster(options.kubectl) as kubeconfig:
+    with cluster(options.kubectl.parent, "docker") as kubeconfig:
         return _report(Run(options, kubeconfig), options.charts)
 
 

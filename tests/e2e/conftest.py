@@ -1,6 +1,5 @@
 from __future__ import annotations
 
-import contextlib
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -9,7 +8,7 @@ import pytest
 
 from tests.e2e.binaries import binary
 from tests.e2e.containerd import run_containerd
-from tests.e2e.daemon import CommandFailed, Daemon
+from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
 from tests.e2e.space import Space
 
@@ -53,8 +52,7 @@ def daemon(runtime: str, newest_kubectl: Path, tmp_path_factory: pytest.TempPath
     try:
         yield one
     finally:
-        with contextlib.suppress(CommandFailed):
-            one.down()
+        one.down()
 
 
 @pytest.fixture

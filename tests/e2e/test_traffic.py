@@ -16,7 +16,7 @@ import pytest
 
 from tests.e2e import workloads
 from tests.e2e.conftest import RUNTIMES
-from tests.e2e.daemon import CommandFailed, Daemon
+from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
 from tests.e2e.space import Space
 from tests.e2e.test_load import FLOOR, Load
@@ -45,8 +45,7 @@ def serving(daemon: Daemon) -> Iterator[Space]:
     try:
         yield Space(daemon, "traffic")
     finally:
-        with contextlib.suppress(CommandFailed):
-            daemon.down("--grace-period", "1")
+        daemon.down("--grace-period", "1")
 
 
 def deploy(space: Space, replicas: int = 4) -> list[str]:

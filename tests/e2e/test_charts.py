@@ -1,0 +1,23 @@
+"""``make test-charts``, with the chart in ``examples/chart``."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.binaries import binary
+from tests.e2e.daemon import run
+from tests.e2e.images import IMAGE, require_docker
+from tests.e2e.test_helm import CHART
+
+pytestmark = pytest.mark.e2e
+
+
+def test_the_containers_of_a_chart_run_as_specified(newest_kubectl: Path) -> None:
+    require_docker()
+    programs = (f"--helm={binary('helm')}", f"--kubectl={newest_kubectl}", f"--image={IMAGE}")
+    said = run([sys.executable, "-m", "tests.charts", str(CHART), *programs], dict(os.environ), 600)
+    assert said.split() == ["chart", "1", "containers", "as", "specified"]
