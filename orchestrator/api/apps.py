@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Any
 
 from orchestrator.api.cells import NONE, age_of, columns, container_cells, labels_text, name_of, template_cells
+from orchestrator.api.core.disabled_fields import OF_WORKLOAD
 from orchestrator.api.core.pod_defaults import default_claim_spec, default_template
 from orchestrator.api.core.pod_validation import validate_template
-from orchestrator.api.core.warnings import template_warnings
+from orchestrator.api.core.volume_warnings import claim_fractions
+from orchestrator.api.core.warnings import template_warnings, workload_warnings
 from orchestrator.api.counts import (
     above_hundred,
     is_unusable,
@@ -37,6 +40,7 @@ from orchestrator.apimachinery.meta import controller_of
 from orchestrator.apimachinery.names import dns_label
 
 _SPEC = Path("spec")
+_CLAIM_TYPE = {"apiVersion": "v1", "kind": "PersistentVolumeClaim"}
 TEMPLATE_COUNT = "deprecated.daemonset.template.generation"
 """The annotation with the generation of a DaemonSet's pod template, which each template change increments."""
 
@@ -97,8 +101,7 @@ def default_stateful_set(obj: Object) -> None:
     setdefault(spec, "revisionHistoryLimit", 10)
     default_template(spec.setdefault("template", {}))
     for claim in spec.get("volumeClaimTemplates") or ():
-        claim.setdefault("apiVersion", "v1")
-        claim.setdefault("kind", "PersistentVolumeClaim")
+        claim.update(_CLAIM_TYPE)
         claim.setdefault("metadata", {})
         default_claim_spec(claim.setdefault("spec", {}))
         claim.setdefault("status", {}).setdefault("phase", "Pending")
@@ -106,6 +109,12 @@ def default_stateful_set(obj: Object) -> None:
 
 def _deployment_changed(new: Object, old: Object) -> bool:
     return spec_changed(new, old) or new["metadata"].get("annotations") != old["metadata"].get("annotations")
+
+
+def _update_deployment(new: Object, old: Object) -> None:
+    """A changed template keeps no disabled field. Its new ReplicaSet would lose them and never match it."""
+    if new["spec"].get("template") != old["spec"].get("template"):
+        OF_WORKLOAD.create(new)
 
 
 def _keep_labels(new: Object, old: Object) -> None:
@@ -117,13 +126,15 @@ def _keep_labels(new: Object, old: Object) -> None:
         new["metadata"]["labels"] = labels
 
 
-def _count_template(obj: Object) -> None:
+def _create_daemon_set(obj: Object) -> None:
+    OF_WORKLOAD.create(obj)
     annotations = dict(obj["metadata"].get("annotations") or {})
     annotations[TEMPLATE_COUNT] = "1"
     obj["metadata"]["annotations"] = annotations
 
 
-def _recount_template(new: Object, old: Object) -> None:
+def _update_daemon_set(new: Object, old: Object) -> None:
+    OF_WORKLOAD.update(new, old)
     count = int((old["metadata"].get("annotations") or {}).get(TEMPLATE_COUNT) or 0)
     if (new.get("spec") or {}).get("template") != (old.get("spec") or {}).get("template"):
         count += 1
@@ -281,6 +292,8 @@ _STATEFUL_FIXED = ("selector", "volumeClaimTemplates", "serviceName", "podManage
 
 def _check_stateful_update(new: Object, old: Object) -> list[FieldError]:
     after, before = new.get("spec") or {}, old.get("spec") or {}
+    if claims := before.get("volumeClaimTemplates"):  # earlier versions stored the type that the client gave
+        before = {**before, "volumeClaimTemplates": [claim | _CLAIM_TYPE for claim in claims]}
     return [each for key in _STATEFUL_FIXED for each in immutable(_SPEC.child(key), after.get(key), before.get(key))]
 
 
@@ -360,6 +373,26 @@ def _revision_row(obj: Object, now: float) -> list[Any]:
     return [name_of(obj), text, obj.get("revision") or 0, age_of(obj, now)]
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _DaemonSetRules(Rules):
+    def is_news(self, new: Object, old: Object | None) -> bool:
+        return old is None or bool(new["spec"].get("template") != old["spec"].get("template"))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _StatefulSetRules(Rules):
+    def warnings(self, new: Object, old: Object | None) -> list[str]:
+        """Every write repeats the warnings that are not about the pod template."""
+        found, spec = Rules.warnings(self, new, old), new["spec"]
+        for position, claim in enumerate(spec.get("volumeClaimTemplates") or ()):
+            path = _SPEC.child("volumeClaimTemplates").index(position)
+            found += claim_fractions(claim, path if old is None else path.child("Spec"))
+        if (spec.get("revisionHistoryLimit") or 0) < 0:
+            text = "a negative value retains all historical revisions; a value >= 0 is recommended"
+            found.append(f"spec.revisionHistoryLimit: {text}")
+        return found
+
+
 _WIDE = ("Containers*", "Images*", "Selector*")
 
 RULES = (
@@ -369,9 +402,11 @@ RULES = (
         has_status=True,
         counts=_deployment_changed,
         default=default_deployment,
+        create=OF_WORKLOAD.create,
+        update=_update_deployment,
         status=_keep_labels,
         check=check_deployment,
-        warn=template_warnings(),
+        warn=workload_warnings,
         check_update=_selector_fixed,
         check_status=check_deployment_status,
         columns=columns("Name", "Ready", "Up-to-date", "Available", "Age", *_WIDE),
@@ -383,22 +418,24 @@ RULES = (
         has_status=True,
         counts=spec_changed,
         default=default_replica_set,
+        create=OF_WORKLOAD.create,
+        update=OF_WORKLOAD.update,
         check=check_replica_set,
-        warn=template_warnings(),
+        warn=workload_warnings,
         check_update=_selector_fixed,
         check_status=check_replica_set_status,
         own_fields=_replicas,
         columns=columns("Name", "Desired:int", "Current:int", "Ready:int", "Age", *_WIDE),
         row=_replica_set_row,
     ),
-    Rules(
+    _DaemonSetRules(
         group="apps",
         kind="DaemonSet",
         has_status=True,
         counts=spec_changed,
         default=default_daemon_set,
-        create=_count_template,
-        update=_recount_template,
+        create=_create_daemon_set,
+        update=_update_daemon_set,
         status=_keep_template_count,
         check=check_daemon_set,
         warn=template_warnings(),
@@ -417,13 +454,15 @@ RULES = (
         ),
         row=_daemon_set_row,
     ),
-    Rules(
+    _StatefulSetRules(
         group="apps",
         kind="StatefulSet",
         name_rule=dns_label,
         has_status=True,
         counts=spec_changed,
         default=default_stateful_set,
+        create=OF_WORKLOAD.create,
+        update=OF_WORKLOAD.update,
         check=check_stateful_set,
         warn=template_warnings(),
         check_update=_check_stateful_update,

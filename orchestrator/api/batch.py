@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 from zoneinfo import available_timezones
 
 from orchestrator.api.cells import NONE, age_of, boolean, columns, container_cells, name_of, template_cells
+from orchestrator.api.core.disabled_fields import OF_WORKLOAD, DisabledFields
 from orchestrator.api.core.pod_defaults import default_template
 from orchestrator.api.core.pod_validation import MAX_INT32, validate_template
-from orchestrator.api.core.warnings import template_warnings
+from orchestrator.api.core.warnings import name_warnings, template_warnings
 from orchestrator.api.counts import is_unusable, not_negative
 from orchestrator.api.job_policies import check_failure_policy, check_success_policy
 from orchestrator.api.job_status import check_job_status
@@ -27,6 +29,9 @@ MAX_CRON_NAME = 52
 _JOB_TEMPLATE = ("spec", "jobTemplate", "spec", "template")
 MAX_INDEXED = 100_000
 """The maximum ``parallelism`` of an indexed job."""
+MAX_TRACKED_PARALLELISM = 10_000
+"""With a higher ``parallelism``, the status may be too small for more than ``MAX_INDEXED`` completed indexes."""
+_OF_CRON_JOB = DisabledFields((*_JOB_TEMPLATE, "spec"))
 _STATES = (
     ("Complete", "Complete"),
     ("Failed", "Failed"),
@@ -77,7 +82,9 @@ def default_cron_job(obj: Object) -> None:
 
 def _create_job(obj: Object) -> None:
     """Sets the selector and labels from the job's uid, unless ``manualSelector`` is set."""
+    OF_WORKLOAD.create(obj)
     spec, meta = obj["spec"], obj["metadata"]
+    spec.pop("scheduling", None)  # behind a feature gate
     if spec.get("manualSelector"):
         return
     uid, name = meta.get("uid", ""), meta.get("name", "")
@@ -95,6 +102,43 @@ def _create_job(obj: Object) -> None:
     selector = spec.get("selector") or {}
     matched = {**(selector.get("matchLabels") or {}), f"{_PREFIX}controller-uid": uid}
     spec["selector"] = {**selector, "matchLabels": matched}
+
+
+def _update_job(new: Object, old: Object) -> None:
+    OF_WORKLOAD.update(new, old)
+    if "scheduling" not in old["spec"]:
+        new["spec"].pop("scheduling", None)
+
+
+def _create_cron_job(obj: Object) -> None:
+    _OF_CRON_JOB.create(obj)
+    obj["spec"]["jobTemplate"]["spec"].pop("scheduling", None)
+
+
+def _update_cron_job(new: Object, old: Object) -> None:
+    _OF_CRON_JOB.update(new, old)
+    if "scheduling" not in old["spec"]["jobTemplate"]["spec"]:
+        new["spec"]["jobTemplate"]["spec"].pop("scheduling", None)
+
+
+def _job_warnings(*keys: str) -> Callable[[Object], list[str]]:
+    """Returns the function that lists the warnings for a kind with a job's spec at ``keys``."""
+    of_template = template_warnings(*keys, "template")
+
+    def warnings(obj: Object) -> list[str]:
+        found, spec = name_warnings(obj), obj
+        for key in keys:
+            spec = spec[key]
+        many = (spec.get("completions") or 0) > MAX_INDEXED and (spec.get("parallelism") or 0) > MAX_TRACKED_PARALLELISM
+        if many and spec.get("completionMode") == "Indexed":
+            found.append(
+                f"{Path(*keys)}: In Indexed Jobs with a number of completions higher than 10^5 and a parallelism "
+                "higher than 10^4, Kubernetes might not be able to track completedIndexes when a big number of "
+                "indexes fail"
+            )
+        return found + of_template(obj)
+
+    return warnings
 
 
 def check_job_spec(spec: Object, path: Path) -> list[FieldError]:
@@ -349,8 +393,9 @@ RULES = (
         counts=spec_changed,
         default=default_job,
         create=_create_job,
+        update=_update_job,
         check=check_job,
-        warn=template_warnings(),
+        warn=_job_warnings("spec"),
         check_update=_check_job_update,
         check_status=check_job_status,
         own_fields=lambda obj: {"status.successful": str((obj.get("status") or {}).get("succeeded") or 0)},
@@ -363,8 +408,10 @@ RULES = (
         has_status=True,
         counts=spec_changed,
         default=default_cron_job,
+        create=_create_cron_job,
+        update=_update_cron_job,
         check=check_cron_job,
-        warn=template_warnings(Path("spec", "jobTemplate", "spec", "template", "spec"), *_JOB_TEMPLATE),
+        warn=_job_warnings("spec", "jobTemplate", "spec"),
         columns=columns(
             "Name",
             "Schedule",

@@ -13,11 +13,17 @@ MODE = 0o644
 """File mode in volumes that are made from an object, such as a ConfigMap."""
 TOKEN_SECONDS = 3600
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
-_DISABLED = frozenset(("schedulingGroup", "evictionResponders"))
-"""Fields behind feature gates, which the server drops."""
 _REMEMBERED_IMAGES = 4096
-_repository = re.compile(r"(?:[^/]*[.:A-Z][^/]*/|localhost/)?[a-z0-9][-_./a-z0-9]*(?::[\w.-]*)?").fullmatch
-"""An image name that can be parsed: its repository is in lower case, its domain has a dot, a port or capitals."""
+_LABEL = r"[a-zA-Z0-9]+(?:-+[a-zA-Z0-9]+)*"
+_REGISTRY = rf"(?:{_LABEL}(?:\.{_LABEL})*|\[[a-fA-F0-9:]+\])(?::[0-9]+)?"
+_SEGMENT = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
+_DIGEST = r"sha256:[a-f0-9]{64}|sha384:[a-f0-9]{96}|sha512:[a-f0-9]{128}"
+_latest = re.compile(
+    rf"(?![a-f0-9]{{64}}$)(?:{_REGISTRY}/)?(?P<path>{_SEGMENT}(?:/{_SEGMENT})*)(?::latest(?:@(?:{_DIGEST}))?)?"
+).fullmatch
+"""A valid image reference with the tag ``latest``, written or implied. 64 hexadecimal digits are an image's id."""
+MAX_REPOSITORY = 255
+"""The length of an image's name without its registry."""
 
 
 def default_pod(pod: Object) -> None:
@@ -47,9 +53,6 @@ def default_template(template: Object) -> None:
 
 def default_pod_spec(spec: Object) -> None:
     """Sets the defaults that pods and pod templates share."""
-    if not _DISABLED.isdisjoint(spec):
-        for key in _DISABLED:
-            spec.pop(key, None)
     account = spec.get("serviceAccountName") or spec.get("serviceAccount")
     if account:
         spec["serviceAccountName"] = spec["serviceAccount"] = account
@@ -81,14 +84,11 @@ def default_pod_spec(spec: Object) -> None:
 @lru_cache(_REMEMBERED_IMAGES)
 def pull_policy(image: str) -> str:
     """``Always`` for an image with the tag ``latest`` or without tag and digest, otherwise ``IfNotPresent``."""
-    name, _, digest = image.partition("@")
-    if not _repository(name):
+    found = _latest(image)
+    if found is None:
         return "IfNotPresent"
-    last = name.rpartition("/")[2]
-    _, colon, tag = last.partition(":")
-    if not colon and not digest:
-        tag = "latest"
-    return "Always" if tag == "latest" else "IfNotPresent"
+    implied = 0 if "/" in image else len("library/")
+    return "Always" if implied + len(found["path"]) <= MAX_REPOSITORY else "IfNotPresent"
 
 
 def _default_container(container: Object) -> None:

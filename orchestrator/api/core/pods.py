@@ -8,17 +8,21 @@ from typing import Any
 import msgspec
 
 from orchestrator.api.cells import columns, container_cells, labels_text, name_of
+from orchestrator.api.core.disabled_fields import OF_POD, DisabledFields
 from orchestrator.api.core.label_keys import merge_label_keys
 from orchestrator.api.core.pod_class import qos_class
 from orchestrator.api.core.pod_defaults import default_pod, default_pod_status, default_template
+from orchestrator.api.core.pod_resources import default_pod_resources
 from orchestrator.api.core.pod_status_validation import validate_pod_status
 from orchestrator.api.core.pod_table import POD_COLUMNS, pod_row, pod_row_conditions
 from orchestrator.api.core.pod_updates import validate_pod_update
 from orchestrator.api.core.pod_validation import validate_new_pod, validate_pod, validate_template
-from orchestrator.api.core.warnings import pod_warnings
+from orchestrator.api.core.warnings import pod_warnings, template_warnings
 from orchestrator.api.strategy import Rules, spec_changed
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
+
+_OF_TEMPLATE = DisabledFields(("template", "spec"))
 
 
 def _pending(pod: Object) -> Object:
@@ -32,11 +36,19 @@ def _pending(pod: Object) -> Object:
                 "reason": "SchedulingGated",
                 "message": "Scheduling is blocked due to non-empty scheduling gates",
                 "lastProbeTime": None,
-                "lastTransitionTime": None,
+                "lastTransitionTime": pod["metadata"].get("creationTimestamp"),
             }
         ]
     status["qosClass"] = qos_class(spec)
     return status
+
+
+def _create_pod(pod: Object) -> None:
+    OF_POD.create(pod)
+    merge_label_keys(pod)
+    if "resources" in (spec := pod["spec"]):
+        default_pod_resources(spec)
+        pod["status"]["qosClass"] = qos_class(spec)
 
 
 def _complete_status(obj: Object) -> None:
@@ -56,6 +68,10 @@ def _complete_status(obj: Object) -> None:
             for part in ("state", "lastState"):
                 if part not in container:
                     container[part] = {}
+                elif container[part].get("running") == {}:
+                    container[part]["running"] = {"startedAt": None}
+            for mount in container.get("volumeMounts") or ():
+                mount.pop("volumeStatus", None)  # behind a feature gate
     default_pod_status(status)
 
 
@@ -133,7 +149,8 @@ RULES = (
         counts=spec_changed,
         index=("spec.nodeName",),
         default=default_pod,
-        create=merge_label_keys,
+        create=_create_pod,
+        update=OF_POD.update,
         status=_keep_in_status,
         check=validate_pod,
         check_new=validate_new_pod,
@@ -153,6 +170,9 @@ RULES = (
         kind="PodTemplate",
         counts=lambda new, old: new.get("template") != old.get("template"),
         default=_default_pod_template,
+        create=_OF_TEMPLATE.create,
+        update=_OF_TEMPLATE.update,
+        warn=template_warnings("template"),
         check=lambda obj: validate_template(obj.get("template") or {}, Path("template")),
         columns=columns("Name", "Containers", "Images", "Pod Labels"),
         row=_template_row,

@@ -5,8 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.api.cells import age_of, columns, container_cells, labels_text, name_of
+from orchestrator.api.core.disabled_fields import OF_WORKLOAD
 from orchestrator.api.core.pod_defaults import default_template
 from orchestrator.api.core.pod_validation import validate_template
+from orchestrator.api.core.warnings import workload_warnings
 from orchestrator.api.strategy import Rules, spec_changed
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, required
@@ -69,7 +71,10 @@ RULES = (
         has_status=True,
         counts=spec_changed,
         default=_default,
+        create=OF_WORKLOAD.create,
+        update=OF_WORKLOAD.update,
         check=_check,
+        warn=workload_warnings,
         own_fields=lambda obj: {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)},
         columns=columns(
             "Name", "Desired:int", "Current:int", "Ready:int", "Age", "Containers*", "Images*", "Selector*"

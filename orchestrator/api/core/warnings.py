@@ -3,56 +3,73 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from ipaddress import ip_address
 from typing import Any
 
+from orchestrator.api.core import deprecations
+from orchestrator.api.core.volume_warnings import fraction_warning, is_fraction, volume_warnings
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
-from orchestrator.apimachinery.quantity import NANO, Quantity, QuantityError
+from orchestrator.apimachinery.names import dns_label
 from orchestrator.apimachinery.quoting import quote
 
-_ROOT = Path("spec")
-_TEMPLATE = Path("spec").child("template", "spec")
+_ROOT = Path()
 _LISTS = ("initContainers", "containers", "ephemeralContainers")
 _AFFINITY = "DuringSchedulingIgnoredDuringExecution"
 _NO_POD = "a null labelSelector results in matching no pod"
-_GONE = {
-    "photonPersistentDisk": "deprecated in v1.11, non-functional in v1.16+",
-    "gitRepo": "deprecated in v1.11, and disabled by default in v1.33+",
-    "scaleIO": "deprecated in v1.16, non-functional in v1.22+",
-    "flocker": "deprecated in v1.22, non-functional in v1.25+",
-    "storageos": "deprecated in v1.22, non-functional in v1.25+",
-    "quobyte": "deprecated in v1.22, non-functional in v1.25+",
-    "glusterfs": "deprecated in v1.25, non-functional in v1.26+",
-    "cephfs": "deprecated in v1.28, non-functional in v1.31+",
-    "rbd": "deprecated in v1.28, non-functional in v1.31+",
-}
-"""Volume types that do nothing any more."""
+_BYTES = ("memory", "ephemeral-storage")
 
 
 def pod_warnings(pod: Object) -> list[str]:
-    return list(_of_spec(pod.get("spec") or {}, _ROOT))
+    """A pod gets warnings only when it is created."""
+    if not is_new(pod):
+        return []
+    return [*name_warnings(pod, "the Pod's hostname"), *_of_pod(pod, _ROOT)]
 
 
-def template_warnings(path: Path = _TEMPLATE, *keys: str) -> Callable[[Object], list[str]]:
-    """Returns the function that lists the warnings for a kind with a pod template. ``keys`` is the template's path."""
+def template_warnings(*keys: str) -> Callable[[Object], list[str]]:
+    """Returns the function that lists the warnings for the pod template at ``keys``, by default ``spec.template``."""
+    keys = keys or ("spec", "template")
+    path = Path(*keys)
 
     def warnings(obj: Object) -> list[str]:
-        for key in keys or ("spec", "template"):
+        for key in keys:
             obj = obj.get(key) or {}
-        return list(_of_spec(obj.get("spec") or {}, path))
+        return list(_of_pod(obj, path))
 
     return warnings
 
 
-def _of_spec(spec: Object, path: Path) -> Iterator[str]:
-    for position, each in enumerate(spec.get("topologySpreadConstraints") or ()):
-        if each.get("labelSelector") is None:
-            yield f"{path.child('topologySpreadConstraints').index(position).child('labelSelector')}: {_NO_POD}"
-    for position, volume in enumerate(spec.get("volumes") or ()):
-        if len(volume) == 2:  # the volume has a name and exactly one source
-            for key in _GONE.keys() & volume.keys():
-                shown = "storageOS" if key == "storageos" else key
-                yield f"{path.child('volumes').index(position).child(shown)}: {_GONE[key]}"
+_of_template = template_warnings()
+
+
+def workload_warnings(obj: Object) -> list[str]:
+    """The warnings for a kind whose pods are named after it."""
+    return name_warnings(obj) + _of_template(obj)
+
+
+def is_new(obj: Object) -> bool:
+    """Whether the object is being created. An update gets warnings only if it increments the generation."""
+    return bool(obj["metadata"].get("generation", 1) == 1)
+
+
+def name_warnings(obj: Object, use: str = "Pod names and hostnames") -> list[str]:
+    faults = dns_label(obj["metadata"].get("name") or "") if is_new(obj) else ()
+    if not faults:
+        return []
+    advice = f"which can result in surprising behavior; a DNS label is recommended: [{' '.join(faults)}]"
+    return [f"metadata.name: this is used in {use}, {advice}"]
+
+
+def _of_pod(pod: Object, root: Path) -> Iterator[str]:
+    """The warnings for a pod or a template, in upstream's order."""
+    spec, path = pod.get("spec") or {}, root.child("spec")
+    annotations = (pod.get("metadata") or {}).get("annotations")
+    yield from _of_placement(spec, path)
+    if annotations:
+        yield from deprecations.annotation_warnings(annotations, root.child("metadata").child("annotations"))
+    if volumes := spec.get("volumes"):
+        yield from volume_warnings(volumes, path.child("volumes"))
     if spec.get("hostAliases"):
         yield from _repeated(spec["hostAliases"], "ip", path.child("hostAliases"))
     if secrets := spec.get("imagePullSecrets"):
@@ -60,17 +77,63 @@ def _of_spec(spec: Object, path: Path) -> Iterator[str]:
         for position, secret in enumerate(secrets):
             if not secret.get("name"):
                 yield f'{path.child("imagePullSecrets").index(position).child("name")}: invalid empty name ""'
+    if overhead := spec.get("overhead"):
+        for name in _BYTES:
+            if is_fraction(overhead.get(name)):
+                yield fraction_warning(path.child("overhead").key(name), overhead[name])
+    yield from _of_containers(spec, annotations, root)
+    if (spec.get("terminationGracePeriodSeconds") or 0) < 0:
+        text = "must be >= 0; negative values are invalid and will be treated as 1"
+        yield f"{path.child('terminationGracePeriodSeconds')}: {text}"
+    if affinity := spec.get("affinity"):
+        yield from _selecting_nothing(affinity, path.child("affinity"))
+    for position, server in enumerate((spec.get("dnsConfig") or {}).get("nameservers") or ()):
+        yield from _unusual_address(server, path.child("dnsConfig", "nameservers").index(position))
+    for position, alias in enumerate(spec.get("hostAliases") or ()):
+        yield from _unusual_address(alias.get("ip") or "", path.child("hostAliases").index(position).child("ip"))
+
+
+def _of_placement(spec: Object, path: Path) -> Iterator[str]:
+    for key in spec.get("nodeSelector") or ():
+        if key in deprecations.NODE_LABELS:
+            yield f"{path.child('nodeSelector').key(key)}: {deprecations.NODE_LABELS[key]}"
+    if affinity := (spec.get("affinity") or {}).get("nodeAffinity"):
+        yield from deprecations.node_affinity_warnings(affinity, path.child("affinity", "nodeAffinity"))
+    for position, each in enumerate(spec.get("topologySpreadConstraints") or ()):
+        place = path.child("topologySpreadConstraints").index(position)
+        yield from deprecations.label_warnings(each.get("topologyKey"), place.child("topologyKey"))
+        if each.get("labelSelector") is None:
+            yield f"{place.child('labelSelector')}: {_NO_POD}"
+
+
+def _of_containers(spec: Object, annotations: Object | None, root: Path) -> Iterator[str]:
     containers = [
-        (path.child(key).index(position), each) for key in _LISTS for position, each in enumerate(spec.get(key) or ())
+        (root.child("spec").child(key).index(position), each)
+        for key in _LISTS
+        for position, each in enumerate(spec.get(key) or ())
     ]
+    annotated = root.child("metadata").child("annotations")
+    if annotations:
+        yield from deprecations.seccomp_warnings(annotations, deprecations.POD_SECCOMP, spec, annotated)
     for place, container in containers:
+        if annotations:
+            key = f"{deprecations.CONTAINER_SECCOMP}{container.get('name')}"
+            yield from deprecations.seccomp_warnings(annotations, key, container, annotated)
+            yield from deprecations.app_armor_warnings(annotations, container, spec, annotated)
         if resources := container.get("resources"):
             yield from _fractions(resources, place.child("resources"))
         if len(container.get("env") or ()) > 1:
             yield from _hidden_variables(container["env"], place.child("env"))
     yield from _repeated_ports(containers)
-    if affinity := spec.get("affinity"):
-        yield from _selecting_nothing(affinity, path.child("affinity"))
+
+
+def _unusual_address(text: str, path: Path) -> Iterator[str]:
+    try:
+        usual = str(ip_address(text))
+    except ValueError:
+        return  # an update does not validate an unchanged spec
+    if usual != text:
+        yield f"{path}: IPv6 address {quote(text)} should be in RFC 5952 canonical format ({quote(usual)})"
 
 
 def _repeated(items: list[Object], key: str, path: Path) -> Iterator[str]:
@@ -83,19 +146,10 @@ def _repeated(items: list[Object], key: str, path: Path) -> Iterator[str]:
 
 
 def _fractions(resources: Object, path: Path) -> Iterator[str]:
-    for name in ("memory", "ephemeral-storage"):
+    for name in _BYTES:
         for key in ("limits", "requests"):
-            amount = (resources.get(key) or {}).get(name)
-            if amount is not None and str(amount).endswith(("m", "u", "n")) and _is_fraction(amount):
-                text = f"fractional byte value {quote(str(amount))} is invalid, must be an integer"
-                yield f"{path.child(key).key(name)}: {text}"
-
-
-def _is_fraction(amount: Any) -> bool:
-    try:
-        return bool(Quantity.parse(amount).nanos % NANO)
-    except QuantityError:
-        return False
+            if is_fraction(amount := (resources.get(key) or {}).get(name)):
+                yield fraction_warning(path.child(key).key(name), amount)
 
 
 def _hidden_variables(variables: list[Object], path: Path) -> Iterator[str]:
@@ -117,6 +171,8 @@ def _repeated_ports(containers: list[tuple[Path, Object]]) -> Iterator[str]:
     for place, container in containers:
         for position, port in enumerate(container.get("ports") or ()):
             path = place.child("ports").index(position)
+            if port.get("hostIP") and not port.get("hostPort"):
+                yield f"{path}: hostIP set without hostPort: {_unbound_port_text(port)}"
             same = known.setdefault((port.get("containerPort"), port.get("protocol")), [])
             for other, before in same:
                 if kind := _overlap(port, before):
@@ -129,6 +185,12 @@ def _repeated_ports(containers: list[tuple[Path, Object]]) -> Iterator[str]:
             elif name:
                 names[name] = path
     yield from named
+
+
+def _unbound_port_text(port: Object) -> str:
+    """A port without ``hostPort`` as Go prints it."""
+    inner = f"ContainerPort:{port.get('containerPort')} Protocol:{port.get('protocol')} HostIP:{port['hostIP']}"
+    return f"{{Name:{port.get('name') or ''} HostPort:0 {inner}}}"
 
 
 def _overlap(port: Object, before: Object) -> str:

@@ -19,7 +19,7 @@ from orchestrator.apiserver.admission.pod_security import plugin as pod_security
 from orchestrator.apiserver.admission.pod_security.plugin import PodSecurity
 from orchestrator.apiserver.admission.priority import set_priority
 from orchestrator.apiserver.admission.protection import FINALIZERS, protect
-from orchestrator.apiserver.admission.runtime_class import set_runtime_class
+from orchestrator.apiserver.admission.runtime_class import check_overhead, set_runtime_class
 from orchestrator.apiserver.admission.service_account import set_account
 from orchestrator.apiserver.admission.storage_class import set_storage_class
 from orchestrator.apiserver.admission.tolerations import tolerate
@@ -92,6 +92,7 @@ def built_in(mirror: Mirror, storage: Storage, config: ServerConfig, authorizer:
         ("PersistentVolumeClaimResize", partial(check_resize, mirror), _new("PersistentVolumeClaim"), False),
         ("LimitRanger", partial(check_limits, mirror), _new("Pod", "PersistentVolumeClaim"), False),
         ("PodSecurity", security.check, pod_security.handles, False),
+        ("RuntimeClass", partial(check_overhead, mirror), _new("Pod"), False),
     )
     existing_pods = partial(security.warn_of_existing_pods, storage)
     restriction = NodeRestriction(storage, authorizer)

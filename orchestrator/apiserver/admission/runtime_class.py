@@ -17,15 +17,15 @@ def set_runtime_class(mirror: Mirror, write: Write) -> None:
     assert obj is not None
     spec = obj["spec"]
     name = spec.get("runtimeClassName")
-    if name is None and spec.get("overhead") is None:
+    if name is None:
         return
-    runtime_class: Object = {}
-    if name is not None:
-        found = mirror.get(object_key(GROUP, "runtimeclasses", "", name))
-        if found is None:
-            raise write.forbidden(f'pod rejected: RuntimeClass "{name}" not found')
-        runtime_class = found
-    _set_overhead(write, spec, runtime_class.get("overhead"))
+    runtime_class = _named(mirror, write, name)
+    if (overhead := runtime_class.get("overhead")) is not None:
+        fixed = overhead.get("podFixed") or {}
+        if spec.get("overhead"):
+            _compare_overhead(write, spec["overhead"], fixed)
+        if fixed:
+            spec["overhead"] = {name: str(amount) for name, amount in _amounts(fixed).items()}
     scheduling = runtime_class.get("scheduling")
     if scheduling is not None:
         _set_node_selector(write, spec, scheduling.get("nodeSelector") or {})
@@ -34,17 +34,28 @@ def set_runtime_class(mirror: Mirror, write: Write) -> None:
             spec["tolerations"] = merged
 
 
-def _set_overhead(write: Write, spec: Object, overhead: Object | None) -> None:
-    given = spec.get("overhead")
-    if overhead is None:
-        if given is not None:
-            raise write.forbidden("pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead")
-        return
-    fixed = overhead.get("podFixed") or {}
-    if given is not None and _amounts(given) != _amounts(fixed):
+def check_overhead(mirror: Mirror, write: Write) -> None:
+    """Raises Forbidden unless the pod, after all mutations, has exactly the overhead of its class."""
+    assert write.new is not None
+    spec = write.new["spec"]
+    name, given = spec.get("runtimeClassName"), spec.get("overhead")
+    overhead = None if name is None else _named(mirror, write, name).get("overhead")
+    if overhead is not None:
+        _compare_overhead(write, given or {}, overhead.get("podFixed") or {})
+    elif given is not None:
+        raise write.forbidden("pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead")
+
+
+def _named(mirror: Mirror, write: Write, name: str) -> Object:
+    found = mirror.get(object_key(GROUP, "runtimeclasses", "", name))
+    if found is None:
+        raise write.forbidden(f'pod rejected: RuntimeClass "{name}" not found')
+    return found
+
+
+def _compare_overhead(write: Write, given: Object, fixed: Object) -> None:
+    if _amounts(given) != _amounts(fixed):
         raise write.forbidden("pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead")
-    if fixed:
-        spec["overhead"] = {name: str(amount) for name, amount in _amounts(fixed).items()}
 
 
 def _amounts(resources: Object) -> dict[str, Quantity]:

@@ -1,0 +1,77 @@
+"""Warnings for deprecated node labels and annotations in pods and pod templates."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import Path
+from orchestrator.apimachinery.names import label_value
+
+NODE_LABELS = {
+    "beta.kubernetes.io/arch": 'deprecated since v1.14; use "kubernetes.io/arch" instead',
+    "beta.kubernetes.io/os": 'deprecated since v1.14; use "kubernetes.io/os" instead',
+    "beta.kubernetes.io/instance-type": 'deprecated since v1.17; use "node.kubernetes.io/instance-type" instead',
+    "failure-domain.beta.kubernetes.io/region": 'deprecated since v1.17; use "topology.kubernetes.io/region" instead',
+    "failure-domain.beta.kubernetes.io/zone": 'deprecated since v1.17; use "topology.kubernetes.io/zone" instead',
+    "app.kubernetes.io/created-by": "deprecated since v1.9",
+    "scheduler.alpha.kubernetes.io/preferAvoidPods": "deprecated since v1.22; use Taints and Tolerations instead",
+    "node-role.kubernetes.io/master": 'use "node-role.kubernetes.io/control-plane" instead',
+}
+_SYSCTLS = 'non-functional in v1.11+; use the "sysctls" field instead'
+_ANNOTATIONS = {
+    "scheduler.alpha.kubernetes.io/critical-pod": 'non-functional in v1.16+; use the "priorityClassName" field instead',
+    "security.alpha.kubernetes.io/sysctls": _SYSCTLS,
+    "security.alpha.kubernetes.io/unsafe-sysctls": _SYSCTLS,
+}
+_REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+_PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
+POD_SECCOMP = "seccomp.security.alpha.kubernetes.io/pod"
+CONTAINER_SECCOMP = "container.seccomp.security.alpha.kubernetes.io/"
+_APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"
+
+
+def node_affinity_warnings(affinity: Object, path: Path) -> Iterator[str]:
+    """Also warns about invalid label values in preferred terms, which validation accepts."""
+    for position, term in enumerate((affinity.get(_REQUIRED) or {}).get("nodeSelectorTerms") or ()):
+        terms = path.child(_REQUIRED, "nodeSelectorTerms").index(position).child("matchExpressions")
+        for number, expression in enumerate(term.get("matchExpressions") or ()):
+            yield from label_warnings(expression.get("key"), terms.index(number).child("key"))
+    for position, weighted in enumerate(affinity.get(_PREFERRED) or ()):
+        terms = path.child(_PREFERRED).index(position).child("preference", "matchExpressions")
+        for number, expression in enumerate((weighted.get("preference") or {}).get("matchExpressions") or ()):
+            yield from label_warnings(expression.get("key"), terms.index(number).child("key"))
+            for index, value in enumerate(expression.get("values") or ()):
+                place = terms.index(number).child("values").index(index)
+                yield from (f"{place}: {value} is invalid, {text}" for text in label_value(value))
+
+
+def label_warnings(key: str | None, path: Path) -> list[str]:
+    return [f"{path}: {key} is {NODE_LABELS[key]}"] if key in NODE_LABELS else []
+
+
+def annotation_warnings(annotations: Object, path: Path) -> list[str]:
+    return [f"{path.key(key)}: {text}" for key, text in _ANNOTATIONS.items() if key in annotations]
+
+
+def seccomp_warnings(annotations: Object, key: str, holder: Object, path: Path) -> Iterator[str]:
+    """``holder`` is the pod spec or the container that the annotation ``key`` is about."""
+    if key in annotations and _profile(holder, "seccompProfile") is None:
+        yield f'{path.key(key)}: non-functional in v1.27+; use the "seccompProfile" field instead'
+
+
+def app_armor_warnings(annotations: Object, container: Object, spec: Object, path: Path) -> Iterator[str]:
+    """Warns about an annotation unless the container has a profile, or the pod has the same one."""
+    key = f"{_APP_ARMOR}{container.get('name')}"
+    if key not in annotations or _profile(container, "appArmorProfile") is not None:
+        return
+    profile = _profile(spec, "appArmorProfile") or {}
+    local = f"localhost/{profile.get('localhostProfile')}"
+    spelled = {"Unconfined": "unconfined", "RuntimeDefault": "runtime/default", "Localhost": local}
+    if annotations[key] != spelled.get(profile.get("type", "")):
+        yield f'{path.key(key)}: deprecated since v1.30; use the "appArmorProfile" field instead'
+
+
+def _profile(holder: Object, key: str) -> Object | None:
+    profile: Object | None = (holder.get("securityContext") or {}).get(key)
+    return profile

@@ -1,0 +1,110 @@
+"""Warnings for the volumes of a pod: types that do nothing, fractions of bytes, and files that hide each other."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import Path
+from orchestrator.apimachinery.quantity import NANO, Quantity, QuantityError
+from orchestrator.apimachinery.quoting import quote
+
+_GONE = {
+    "photonPersistentDisk": "deprecated in v1.11, non-functional in v1.16+",
+    "gitRepo": "deprecated in v1.11, and disabled by default in v1.33+",
+    "scaleIO": "deprecated in v1.16, non-functional in v1.22+",
+    "flocker": "deprecated in v1.22, non-functional in v1.25+",
+    "storageos": "deprecated in v1.22, non-functional in v1.25+",
+    "quobyte": "deprecated in v1.22, non-functional in v1.25+",
+    "glusterfs": "deprecated in v1.25, non-functional in v1.26+",
+    "cephfs": "deprecated in v1.28, non-functional in v1.31+",
+    "rbd": "deprecated in v1.28, non-functional in v1.31+",
+}
+"""Volume types that do nothing any more."""
+_CERTIFICATE_FILES = {"certificateChainPath": "chain", "keyPath": "key", "credentialBundlePath": "credential bundle"}
+MAX_OVERLAPS = 64
+"""Warnings for one volume. Their number would otherwise grow with the square of its files."""
+
+File = tuple[str, str, Object]
+"""A path in a volume, with the type and the fields of the projection that writes it ("" outside projections)."""
+
+
+def volume_warnings(volumes: list[Object], path: Path) -> Iterator[str]:
+    for position, volume in enumerate(volumes):
+        for key in _GONE.keys() & volume.keys():
+            yield f"{path.index(position).child('storageOS' if key == 'storageos' else key)}: {_GONE[key]}"
+        if claim := (volume.get("ephemeral") or {}).get("volumeClaimTemplate"):
+            yield from claim_fractions(claim, path.index(position).child("ephemeral", "volumeClaimTemplate", "spec"))
+    for volume in volumes:
+        for kind in ("configMap", "secret", "downwardAPI"):
+            if items := (volume.get(kind) or {}).get("items"):
+                files: list[File] = [(item.get("path") or "", "", {}) for item in items]
+                yield from _overlaps(volume, kind, files)
+        if sources := (volume.get("projected") or {}).get("sources"):
+            if not all(sources):
+                yield f"volume {quote(volume.get('name') or '')} (Projected) has no sources provided"
+            yield from _overlaps(volume, "projected", _projected_files(sources))
+
+
+def claim_fractions(claim: Object, path: Path) -> Iterator[str]:
+    resources = (claim.get("spec") or {}).get("resources") or {}
+    for key in ("requests", "limits"):
+        if is_fraction(amount := (resources.get(key) or {}).get("storage")):
+            yield fraction_warning(path.child("resources", key).key("storage"), amount)
+
+
+def is_fraction(amount: Any) -> bool:
+    """Whether a quantity in canonical form is not a whole number."""
+    if amount is None or not (str(amount).endswith(("m", "u", "n")) or "e-" in str(amount)):
+        return False
+    try:
+        return bool(Quantity.parse(amount).nanos % NANO)
+    except QuantityError:
+        return False
+
+
+def fraction_warning(path: Path, amount: Any) -> str:
+    return f"{path}: fractional byte value {quote(str(amount))} is invalid, must be an integer"
+
+
+def _projected_files(sources: list[Object]) -> Iterator[File]:
+    for projection in sources:
+        for kind, source in projection.items():
+            if not source:
+                continue
+            if kind == "podCertificate":
+                yield from ((source.get(key) or "", key, source) for key in _CERTIFICATE_FILES)
+                continue
+            for item in source.get("items") or (source,):
+                yield item.get("path") or "", kind, source
+
+
+def _overlaps(volume: Object, kind: str, files: Iterable[File]) -> Iterator[str]:
+    """Reports each file that has the path of an earlier one, lies below it, or is its directory."""
+    by_top: dict[str, list[File]] = {}
+    left = MAX_OVERLAPS
+    for given, projected, source in files:
+        if not (path := given.rstrip("/")):
+            continue
+        earlier = by_top.setdefault(path.partition("/")[0], [])
+        for other in earlier:
+            if f"{path}/".startswith(f"{other[0]}/") or other[0].startswith(f"{path}/"):
+                where = f"volume {quote(volume.get('name') or '')} ({_origin(kind, volume[kind])})"
+                yield f"{where}: overlapping paths: {_shown(path, projected, source)} with {_shown(*other)}"
+                if not (left := left - 1):
+                    return
+        earlier.append((path, projected, source))
+
+
+def _shown(path: str, kind: str, source: Object) -> str:
+    return f"{quote(path)} ({_origin(kind, source)})" if kind else quote(path)
+
+
+def _origin(kind: str, source: Object) -> str:
+    if kind in _CERTIFICATE_FILES:
+        return f"PodCertificate {_CERTIFICATE_FILES[kind]}"
+    title = kind[0].upper() + kind[1:]
+    if kind not in ("configMap", "secret", "clusterTrustBundle"):
+        return title
+    return f"{title} {quote(source.get('name') or source.get('secretName') or source.get('signerName') or '')}"
