@@ -197,8 +197,7 @@ def _check_strategy(strategy: Object) -> list[FieldError]:
         return [forbidden(path.child("rollingUpdate"), text)] if rolling is not None else []
     if kind == "RollingUpdate":
         return _check_rolling(rolling or {}, path.child("rollingUpdate"))
-    shown = {"Type": kind, "RollingUpdate": rolling}
-    return [not_supported(path, shown, ("Recreate", "RollingUpdate"))]
+    return [not_supported(path, _shown_strategy(strategy), ("Recreate", "RollingUpdate"))]
 
 
 def _check_rolling(rolling: Object, path: Path) -> list[FieldError]:
@@ -227,10 +226,25 @@ def check_daemon_set(obj: Object) -> list[FieldError]:
     strategy = spec.get("updateStrategy") or {}
     path = _SPEC.child("updateStrategy")
     if strategy.get("type") not in ("OnDelete", "RollingUpdate"):
-        errors.append(not_supported(path.child("type"), strategy.get("type"), ("RollingUpdate", "OnDelete")))
+        errors.append(not_supported(path, _shown_strategy(strategy), ("RollingUpdate", "OnDelete")))
     elif strategy["type"] == "RollingUpdate":
         errors.extend(_check_daemon_rolling(strategy.get("rollingUpdate") or {}, path.child("rollingUpdate")))
     return errors
+
+
+def _shown_strategy(strategy: Object) -> Object:
+    return {"Type": strategy.get("type") or "", "RollingUpdate": strategy.get("rollingUpdate")}
+
+
+def _check_daemon_percentages(obj: Object) -> list[FieldError]:
+    strategy, path = obj["spec"].get("updateStrategy") or {}, _SPEC.child("updateStrategy", "rollingUpdate")
+    rolling = (strategy.get("rollingUpdate") or {}) if strategy.get("type") == "RollingUpdate" else {}
+    return [each for key in ("maxUnavailable", "maxSurge") for each in above_hundred(rolling.get(key), path.child(key))]
+
+
+def _check_daemon_update(new: Object, old: Object) -> list[FieldError]:
+    """A stored DaemonSet with a percentage above 100 stays updatable."""
+    return _selector_fixed(new, old) + ([] if _check_daemon_percentages(old) else _check_daemon_percentages(new))
 
 
 def _check_daemon_rolling(rolling: Object, path: Path) -> list[FieldError]:
@@ -242,7 +256,7 @@ def _check_daemon_rolling(rolling: Object, path: Path) -> list[FieldError]:
         errors.append(invalid(path.child("maxSurge"), surge, text))
     elif is_zero(unavailable) and is_zero(surge):
         text = "cannot be 0 when maxSurge is 0"
-        errors.append(invalid(path.child("maxUnavailable"), unavailable, text))
+        errors.append(required(path.child("maxUnavailable"), text))
     return errors
 
 
@@ -438,8 +452,9 @@ RULES = (
         update=_update_daemon_set,
         status=_keep_template_count,
         check=check_daemon_set,
+        check_new=_check_daemon_percentages,
         warn=template_warnings(),
-        check_update=_selector_fixed,
+        check_update=_check_daemon_update,
         check_status=check_daemon_set_status,
         columns=columns(
             "Name",

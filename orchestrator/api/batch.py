@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
@@ -17,7 +18,17 @@ from orchestrator.api.job_policies import check_failure_policy, check_success_po
 from orchestrator.api.job_status import check_job_status
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import IMMUTABLE, FieldError, Path, immutable, invalid, not_supported, required
+from orchestrator.apimachinery.field import (
+    IMMUTABLE,
+    FieldError,
+    Path,
+    immutable,
+    invalid,
+    not_supported,
+    required,
+    too_long,
+)
+from orchestrator.apimachinery.names import dns_subdomain
 from orchestrator.apimachinery.selectors import from_label_selector, selector_text, validate_label_selector
 from orchestrator.apimachinery.timestamps import age, parse_time, short_duration
 
@@ -26,6 +37,8 @@ _PREFIX = "batch.kubernetes.io/"
 _RESTART = ("OnFailure", "Never")
 _CONCURRENCY = ("Allow", "Forbid", "Replace")
 MAX_CRON_NAME = 52
+MAX_MANAGER = 63
+_URL_PATH = r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+"
 _JOB_TEMPLATE = ("spec", "jobTemplate", "spec", "template")
 MAX_INDEXED = 100_000
 """The maximum ``parallelism`` of an indexed job."""
@@ -214,8 +227,13 @@ def check_job(obj: Object) -> list[FieldError]:
 def _check_job_update(new: Object, old: Object) -> list[FieldError]:
     after, before = new.get("spec") or {}, old.get("spec") or {}
     errors: list[FieldError] = []
-    if after.get("completions") != before.get("completions") and not _may_resize(after, before):
+    if after.get("completionMode") != "Indexed":
         errors.extend(immutable(_SPEC.child("completions"), after.get("completions"), before.get("completions")))
+    elif after.get("completions") not in (None, before.get("completions"), after.get("parallelism")):
+        text = "can only be modified in tandem with spec.parallelism"
+        errors.append(invalid(_SPEC.child("completions"), after["completions"], text))
+    if not _check_new_job(old):
+        errors.extend(_check_new_job(new))
     errors.extend(immutable(_SPEC.child("selector"), after.get("selector"), before.get("selector")))
     errors.extend(_check_template_update(after, before, old))
     for key in ("completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"):
@@ -223,9 +241,52 @@ def _check_job_update(new: Object, old: Object) -> list[FieldError]:
     return errors
 
 
-def _may_resize(after: Object, before: Object) -> bool:
-    """An indexed job can be resized if completions and parallelism remain equal."""
-    return before.get("completionMode") == "Indexed" and after.get("completions") == after.get("parallelism")
+def _check_new_job(obj: Object) -> list[FieldError]:
+    """Rules that a stored job may break. An update is held to them only if the job kept them before."""
+    return _check_limits(obj["spec"], _SPEC)
+
+
+def _check_new_cron_job(obj: Object) -> list[FieldError]:
+    spec, path = obj["spec"]["jobTemplate"]["spec"], _SPEC.child("jobTemplate", "spec")
+    manual = [not_supported(path.child("manualSelector"), True, ("nil", "false"))] if spec.get("manualSelector") else []
+    return _check_limits(spec, path) + manual
+
+
+def _check_cron_job_update(new: Object, old: Object) -> list[FieldError]:
+    return [] if _check_new_cron_job(old) else _check_new_cron_job(new)
+
+
+def _check_limits(spec: Object, path: Path) -> list[FieldError]:
+    """Validates ``managedBy``, and the limits that keep the indexes in the status small enough to store."""
+    errors = [] if spec.get("managedBy") is None else _check_manager(spec["managedBy"], path.child("managedBy"))
+    if spec.get("completionMode") != "Indexed":
+        return errors
+    most, place = spec.get("maxFailedIndexes"), path.child("maxFailedIndexes")
+    if (most or 0) > MAX_INDEXED:
+        errors.append(invalid(place, most, f"must be less than or equal to {MAX_INDEXED}"))
+    if (spec.get("completions") or 0) > MAX_INDEXED and spec.get("backoffLimitPerIndex") is not None:
+        if most is None:
+            errors.append(required(place, f"must be specified when completions is above {MAX_INDEXED}"))
+        when = f"when completions are above {MAX_INDEXED} and used with backoff limit per index"
+        errors.extend(
+            invalid(path.child(key), spec[key], f"must be less than or equal to {MAX_TRACKED_PARALLELISM} {when}")
+            for key in ("parallelism", "maxFailedIndexes")
+            if (spec.get(key) or 0) > MAX_TRACKED_PARALLELISM
+        )
+    return errors
+
+
+def _check_manager(name: str, path: Path) -> list[FieldError]:
+    domain, _, rest = name.partition("/")
+    if not name:
+        return [required(path)]
+    if not domain or not rest:
+        errors = [invalid(path, name, 'must be a domain-prefixed path (such as "acme.io/foo")')]
+    else:
+        errors = [invalid(path, domain, text) for text in dns_subdomain(domain)]
+        if not re.fullmatch(_URL_PATH, rest):
+            errors.append(invalid(path, rest, f"Invalid path (regex used for validation is '{_URL_PATH}')"))
+    return [*errors, too_long(path, MAX_MANAGER)] if len(name) > MAX_MANAGER else errors
 
 
 def _check_template_update(after: Object, before: Object, old: Object) -> list[FieldError]:
@@ -395,6 +456,7 @@ RULES = (
         create=_create_job,
         update=_update_job,
         check=check_job,
+        check_new=_check_new_job,
         warn=_job_warnings("spec"),
         check_update=_check_job_update,
         check_status=check_job_status,
@@ -411,6 +473,8 @@ RULES = (
         create=_create_cron_job,
         update=_update_cron_job,
         check=check_cron_job,
+        check_new=_check_new_cron_job,
+        check_update=_check_cron_job_update,
         warn=_job_warnings("spec", "jobTemplate", "spec"),
         columns=columns(
             "Name",

@@ -28,7 +28,7 @@ _REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 POD_SECCOMP = "seccomp.security.alpha.kubernetes.io/pod"
 CONTAINER_SECCOMP = "container.seccomp.security.alpha.kubernetes.io/"
-_APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"
+APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"
 
 
 def node_affinity_warnings(affinity: Object, path: Path) -> Iterator[str]:
@@ -62,7 +62,7 @@ def seccomp_warnings(annotations: Object, key: str, holder: Object, path: Path) 
 
 def app_armor_warnings(annotations: Object, container: Object, spec: Object, path: Path) -> Iterator[str]:
     """Warns about an annotation unless the container has a profile, or the pod has the same one."""
-    key = f"{_APP_ARMOR}{container.get('name')}"
+    key = f"{APP_ARMOR}{container.get('name')}"
     if key not in annotations or _profile(container, "appArmorProfile") is not None:
         return
     profile = _profile(spec, "appArmorProfile") or {}

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from orchestrator.api.core.pod_annotations import validate_annotation_changes
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
 
@@ -15,10 +16,14 @@ MUTABLE = (
 )
 _SPEC = Path("spec")
 _CONTAINERS = ("containers", "initContainers")
+_REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 
 def validate_pod_update(new: Object, old: Object) -> list[FieldError]:
-    after, before = new.get("spec") or {}, old.get("spec") or {}
+    return validate_annotation_changes(new, old) + _validate_spec(new.get("spec") or {}, old.get("spec") or {})
+
+
+def _validate_spec(after: Object, before: Object) -> list[FieldError]:
     if after is before or after == before:
         return []
     errors: list[FieldError] = []
@@ -29,6 +34,9 @@ def validate_pod_update(new: Object, old: Object) -> list[FieldError]:
     errors.extend(_validate_deadline(after, before))
     errors.extend(_validate_tolerations(after, before))
     errors.extend(_validate_gates(after, before))
+    if before.get("schedulingGates"):
+        errors.extend(_validate_selector(after, before))
+        errors.extend(_validate_terms(_node_terms(after), _node_terms(before)))
     if _fixed(after, before) != _fixed(before, before):
         errors.append(forbidden(_SPEC, MUTABLE))
     return errors
@@ -69,8 +77,39 @@ def _validate_gates(after: Object, before: Object) -> list[FieldError]:
     ]
 
 
+def _validate_selector(after: Object, before: Object) -> list[FieldError]:
+    selector = after.get("nodeSelector")
+    if (before.get("nodeSelector") or {}).items() <= (selector or {}).items():
+        return []
+    text = "only additions to spec.nodeSelector are allowed (no mutations or deletions)"
+    return [invalid(_SPEC.child("nodeSelector"), selector, text)]
+
+
+def _node_terms(spec: Object) -> list[Object]:
+    affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}
+    return (affinity.get(_REQUIRED) or {}).get("nodeSelectorTerms") or []
+
+
+def _validate_terms(new: list[Object], old: list[Object]) -> list[FieldError]:
+    """The required node affinity of a gated pod may only select fewer nodes."""
+    path = _SPEC.child("affinity", "nodeAffinity", _REQUIRED, "nodeSelectorTerms")
+    if old and len(new) != len(old):
+        return [invalid(path, new or None, "no additions/deletions to non-empty NodeSelectorTerms list are allowed")]
+    return [
+        invalid(path.index(position), new[position], "only additions are allowed (no mutations or deletions)")
+        for position, was in enumerate(old)
+        if not _narrows(new[position], was)
+    ]
+
+
+def _narrows(term: Object, was: Object) -> bool:
+    if not any(was.values()):
+        return not any(term.values())  # an empty term selects no node
+    return all((term.get(key) or [])[: len(items)] == items for key, items in was.items() if items)
+
+
 def _fixed(spec: Object, before: Object) -> Object:
-    """The fields of a spec that must not change. A gated pod may still change its node selector and affinity."""
+    """The fields of a spec that must not change. A gated pod may still change its node selector and node affinity."""
     gated = bool(before.get("schedulingGates"))
     left_out = {"activeDeadlineSeconds", "tolerations", "schedulingGates", *_CONTAINERS}
     if gated:
@@ -78,6 +117,8 @@ def _fixed(spec: Object, before: Object) -> Object:
     if (before.get("terminationGracePeriodSeconds") or 0) < 0 and spec.get("terminationGracePeriodSeconds") == 1:
         left_out.add("terminationGracePeriodSeconds")
     fixed: dict[str, Any] = {key: value for key, value in spec.items() if key not in left_out and value is not None}
+    if gated:
+        fixed["affinity"] = {key: value for key, value in (spec.get("affinity") or {}).items() if key != "nodeAffinity"}
     for key in _CONTAINERS:
         fixed[key] = [
             {name: value for name, value in container.items() if name != "image"} for container in spec.get(key) or ()

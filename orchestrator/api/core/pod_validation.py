@@ -7,6 +7,7 @@ from ipaddress import ip_address
 
 from orchestrator.api.core.container_validation import validate_containers
 from orchestrator.api.core.placement_validation import validate_affinity, validate_spread, validate_tolerations
+from orchestrator.api.core.pod_annotations import validate_pod_annotations
 from orchestrator.api.core.pod_part_validation import validate_claims, validate_dns
 from orchestrator.api.core.pod_resources import validate_pod_resources
 from orchestrator.api.core.resource_validation import validate_resources
@@ -73,6 +74,8 @@ def validate_new_pod(pod: Object) -> list[FieldError]:
     if spec.get("nodeName") and spec.get("schedulingGates"):
         text = "cannot be set until all schedulingGates have been cleared"
         errors.append(forbidden(_SPEC.child("nodeName"), text))
+    if annotations := pod["metadata"].get("annotations"):
+        errors.extend(validate_pod_annotations(annotations, spec))
     if spec.get("resources") is not None:
         errors.extend(validate_pod_resources(spec))
     return errors
