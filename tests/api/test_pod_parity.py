@@ -101,3 +101,9 @@ def test_a_new_job_is_refused(spec: Any, field: str) -> None:
     template = {"spec": {"restartPolicy": "Never", "containers": [PLAIN]}}
     _, errors = make({"metadata": {"name": "a"}, "spec": {"template": template, **spec}}, "batch/v1", "Job")
     assert [error.field for error in errors] == [field]
+
+
+def test_null_volume_sources_are_ignored() -> None:
+    projected = {"sources": [{"podCertificate": None, "configMap": {"name": "a"}}]}
+    obj, errors = pod(volumes=[{"name": "v", "secret": None, "projected": projected}])
+    assert (errors, PODS.warnings(obj, None)) == ([], [])

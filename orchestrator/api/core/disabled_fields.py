@@ -15,7 +15,7 @@ from orchestrator.apimachinery.encoded import Object
 _OF_SPEC = ("schedulingGroup", "evictionResponders")
 _LISTS = ("initContainers", "containers", "ephemeralContainers")
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
-_FILES = ("configMap", "secret", "downwardAPI", "projected")
+_FILES = frozenset(("configMap", "secret", "downwardAPI", "projected"))
 
 Place = tuple[Object, str]
 """A dict and one of its keys."""
@@ -87,18 +87,13 @@ def _in_handler(handler: Object) -> Iterator[Place]:
 def _in_volume(volume: Object) -> Iterator[Place]:
     if "mode" in (volume.get("emptyDir") or ()):
         yield volume["emptyDir"], "mode"
-    for key in _FILES:
-        if content := volume.get(key):
-            yield from _owners(content)
-            for projection in content.get("sources") or ():
-                for source in filter(None, projection.values()):
-                    yield from _owners(source)
-
-
-def _owners(source: Object) -> Iterator[Place]:
-    for key in ("defaultUser", "user"):
-        if key in source:
-            yield source, key
-    for item in source.get("items") or ():
-        if "user" in item:
-            yield item, "user"
+    for key in _FILES.intersection(volume):
+        sources = [volume[key]]
+        for projection in volume[key].get("sources") or ():
+            sources += projection.values()
+        for source in sources:
+            if "defaultUser" in source:
+                yield source, "defaultUser"
+            for file in source.get("items") or (source,):
+                if "user" in file:
+                    yield file, "user"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
@@ -23,6 +23,7 @@ _GONE = {
 }
 """Volume types that do nothing any more."""
 _CERTIFICATE_FILES = {"certificateChainPath": "chain", "keyPath": "key", "credentialBundlePath": "credential bundle"}
+_WITH_ITEMS = frozenset(("configMap", "secret", "downwardAPI"))
 MAX_OVERLAPS = 64
 """Warnings for one volume. Their number would otherwise grow with the square of its files."""
 
@@ -37,14 +38,13 @@ def volume_warnings(volumes: list[Object], path: Path) -> Iterator[str]:
         if claim := (volume.get("ephemeral") or {}).get("volumeClaimTemplate"):
             yield from claim_fractions(claim, path.index(position).child("ephemeral", "volumeClaimTemplate", "spec"))
     for volume in volumes:
-        for kind in ("configMap", "secret", "downwardAPI"):
-            if items := (volume.get(kind) or {}).get("items"):
-                files: list[File] = [(item.get("path") or "", "", {}) for item in items]
-                yield from _overlaps(volume, kind, files)
-        if sources := (volume.get("projected") or {}).get("sources"):
-            if not all(sources):
-                yield f"volume {quote(volume.get('name') or '')} (Projected) has no sources provided"
-            yield from _overlaps(volume, "projected", _projected_files(sources))
+        for kind, content in volume.items():
+            if kind in _WITH_ITEMS and (items := content.get("items")):
+                yield from _overlaps(volume, kind, [(item.get("path") or "", "", {}) for item in items])
+            elif kind == "projected" and (sources := content.get("sources")):
+                if not all(sources):
+                    yield f"volume {quote(volume.get('name') or '')} (Projected) has no sources provided"
+                yield from _overlaps(volume, kind, _projected_files(sources))
 
 
 def claim_fractions(claim: Object, path: Path) -> Iterator[str]:
@@ -68,20 +68,22 @@ def fraction_warning(path: Path, amount: Any) -> str:
     return f"{path}: fractional byte value {quote(str(amount))} is invalid, must be an integer"
 
 
-def _projected_files(sources: list[Object]) -> Iterator[File]:
+def _projected_files(sources: list[Object]) -> list[File]:
+    files: list[File] = []
     for projection in sources:
         for kind, source in projection.items():
-            if not source:
-                continue
             if kind == "podCertificate":
-                yield from ((source.get(key) or "", key, source) for key in _CERTIFICATE_FILES)
-                continue
-            for item in source.get("items") or (source,):
-                yield item.get("path") or "", kind, source
+                files += [(source.get(key) or "", key, source) for key in _CERTIFICATE_FILES]
+            elif source:
+                for item in source.get("items") or (source,):
+                    files.append((item.get("path") or "", kind, source))
+    return files
 
 
-def _overlaps(volume: Object, kind: str, files: Iterable[File]) -> Iterator[str]:
+def _overlaps(volume: Object, kind: str, files: list[File]) -> Iterator[str]:
     """Reports each file that has the path of an earlier one, lies below it, or is its directory."""
+    if len({path.partition("/")[0] for path, _, _ in files}) == len(files):
+        return
     by_top: dict[str, list[File]] = {}
     left = MAX_OVERLAPS
     for given, projected, source in files:
