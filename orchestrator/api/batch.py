@@ -2,20 +2,33 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 from zoneinfo import available_timezones
 
 from orchestrator.api.cells import NONE, age_of, boolean, columns, container_cells, name_of, template_cells
+from orchestrator.api.core.disabled_fields import OF_WORKLOAD, DisabledFields
 from orchestrator.api.core.pod_defaults import default_template
 from orchestrator.api.core.pod_validation import MAX_INT32, validate_template
-from orchestrator.api.core.warnings import template_warnings
+from orchestrator.api.core.warnings import name_warnings, template_warnings
 from orchestrator.api.counts import is_unusable, not_negative
 from orchestrator.api.job_policies import check_failure_policy, check_success_policy
 from orchestrator.api.job_status import check_job_status
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import IMMUTABLE, FieldError, Path, immutable, invalid, not_supported, required
+from orchestrator.apimachinery.field import (
+    IMMUTABLE,
+    FieldError,
+    Path,
+    immutable,
+    invalid,
+    not_supported,
+    required,
+    too_long,
+)
+from orchestrator.apimachinery.names import dns_subdomain
 from orchestrator.apimachinery.selectors import from_label_selector, selector_text, validate_label_selector
 from orchestrator.apimachinery.timestamps import age, parse_time, short_duration
 
@@ -24,9 +37,14 @@ _PREFIX = "batch.kubernetes.io/"
 _RESTART = ("OnFailure", "Never")
 _CONCURRENCY = ("Allow", "Forbid", "Replace")
 MAX_CRON_NAME = 52
+MAX_MANAGER = 63
+_URL_PATH = r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+"
 _JOB_TEMPLATE = ("spec", "jobTemplate", "spec", "template")
 MAX_INDEXED = 100_000
 """The maximum ``parallelism`` of an indexed job."""
+MAX_TRACKED_PARALLELISM = 10_000
+"""With a higher ``parallelism``, the status may be too small for more than ``MAX_INDEXED`` completed indexes."""
+_OF_CRON_JOB = DisabledFields((*_JOB_TEMPLATE, "spec"))
 _STATES = (
     ("Complete", "Complete"),
     ("Failed", "Failed"),
@@ -77,7 +95,9 @@ def default_cron_job(obj: Object) -> None:
 
 def _create_job(obj: Object) -> None:
     """Sets the selector and labels from the job's uid, unless ``manualSelector`` is set."""
+    OF_WORKLOAD.create(obj)
     spec, meta = obj["spec"], obj["metadata"]
+    spec.pop("scheduling", None)  # behind a feature gate
     if spec.get("manualSelector"):
         return
     uid, name = meta.get("uid", ""), meta.get("name", "")
@@ -95,6 +115,43 @@ def _create_job(obj: Object) -> None:
     selector = spec.get("selector") or {}
     matched = {**(selector.get("matchLabels") or {}), f"{_PREFIX}controller-uid": uid}
     spec["selector"] = {**selector, "matchLabels": matched}
+
+
+def _update_job(new: Object, old: Object) -> None:
+    OF_WORKLOAD.update(new, old)
+    if "scheduling" not in old["spec"]:
+        new["spec"].pop("scheduling", None)
+
+
+def _create_cron_job(obj: Object) -> None:
+    _OF_CRON_JOB.create(obj)
+    obj["spec"]["jobTemplate"]["spec"].pop("scheduling", None)
+
+
+def _update_cron_job(new: Object, old: Object) -> None:
+    _OF_CRON_JOB.update(new, old)
+    if "scheduling" not in old["spec"]["jobTemplate"]["spec"]:
+        new["spec"]["jobTemplate"]["spec"].pop("scheduling", None)
+
+
+def _job_warnings(*keys: str) -> Callable[[Object], list[str]]:
+    """Returns the function that lists the warnings for a kind with a job's spec at ``keys``."""
+    of_template = template_warnings(*keys, "template")
+
+    def warnings(obj: Object) -> list[str]:
+        found, spec = name_warnings(obj), obj
+        for key in keys:
+            spec = spec[key]
+        many = (spec.get("completions") or 0) > MAX_INDEXED and (spec.get("parallelism") or 0) > MAX_TRACKED_PARALLELISM
+        if many and spec.get("completionMode") == "Indexed":
+            found.append(
+                f"{Path(*keys)}: In Indexed Jobs with a number of completions higher than 10^5 and a parallelism "
+                "higher than 10^4, Kubernetes might not be able to track completedIndexes when a big number of "
+                "indexes fail"
+            )
+        return found + of_template(obj)
+
+    return warnings
 
 
 def check_job_spec(spec: Object, path: Path) -> list[FieldError]:
@@ -170,8 +227,13 @@ def check_job(obj: Object) -> list[FieldError]:
 def _check_job_update(new: Object, old: Object) -> list[FieldError]:
     after, before = new.get("spec") or {}, old.get("spec") or {}
     errors: list[FieldError] = []
-    if after.get("completions") != before.get("completions") and not _may_resize(after, before):
+    if after.get("completionMode") != "Indexed":
         errors.extend(immutable(_SPEC.child("completions"), after.get("completions"), before.get("completions")))
+    elif after.get("completions") not in (None, before.get("completions"), after.get("parallelism")):
+        text = "can only be modified in tandem with spec.parallelism"
+        errors.append(invalid(_SPEC.child("completions"), after["completions"], text))
+    if not _check_new_job(old):
+        errors.extend(_check_new_job(new))
     errors.extend(immutable(_SPEC.child("selector"), after.get("selector"), before.get("selector")))
     errors.extend(_check_template_update(after, before, old))
     for key in ("completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"):
@@ -179,9 +241,52 @@ def _check_job_update(new: Object, old: Object) -> list[FieldError]:
     return errors
 
 
-def _may_resize(after: Object, before: Object) -> bool:
-    """An indexed job can be resized if completions and parallelism remain equal."""
-    return before.get("completionMode") == "Indexed" and after.get("completions") == after.get("parallelism")
+def _check_new_job(obj: Object) -> list[FieldError]:
+    """Rules that a stored job may break. An update is held to them only if the job kept them before."""
+    return _check_limits(obj["spec"], _SPEC)
+
+
+def _check_new_cron_job(obj: Object) -> list[FieldError]:
+    spec, path = obj["spec"]["jobTemplate"]["spec"], _SPEC.child("jobTemplate", "spec")
+    manual = [not_supported(path.child("manualSelector"), True, ("nil", "false"))] if spec.get("manualSelector") else []
+    return _check_limits(spec, path) + manual
+
+
+def _check_cron_job_update(new: Object, old: Object) -> list[FieldError]:
+    return [] if _check_new_cron_job(old) else _check_new_cron_job(new)
+
+
+def _check_limits(spec: Object, path: Path) -> list[FieldError]:
+    """Validates ``managedBy``, and the limits that keep the indexes in the status small enough to store."""
+    errors = [] if spec.get("managedBy") is None else _check_manager(spec["managedBy"], path.child("managedBy"))
+    if spec.get("completionMode") != "Indexed":
+        return errors
+    most, place = spec.get("maxFailedIndexes"), path.child("maxFailedIndexes")
+    if (most or 0) > MAX_INDEXED:
+        errors.append(invalid(place, most, f"must be less than or equal to {MAX_INDEXED}"))
+    if (spec.get("completions") or 0) > MAX_INDEXED and spec.get("backoffLimitPerIndex") is not None:
+        if most is None:
+            errors.append(required(place, f"must be specified when completions is above {MAX_INDEXED}"))
+        when = f"when completions are above {MAX_INDEXED} and used with backoff limit per index"
+        errors.extend(
+            invalid(path.child(key), spec[key], f"must be less than or equal to {MAX_TRACKED_PARALLELISM} {when}")
+            for key in ("parallelism", "maxFailedIndexes")
+            if (spec.get(key) or 0) > MAX_TRACKED_PARALLELISM
+        )
+    return errors
+
+
+def _check_manager(name: str, path: Path) -> list[FieldError]:
+    domain, _, rest = name.partition("/")
+    if not name:
+        return [required(path)]
+    if not domain or not rest:
+        errors = [invalid(path, name, 'must be a domain-prefixed path (such as "acme.io/foo")')]
+    else:
+        errors = [invalid(path, domain, text) for text in dns_subdomain(domain)]
+        if not re.fullmatch(_URL_PATH, rest):
+            errors.append(invalid(path, rest, f"Invalid path (regex used for validation is '{_URL_PATH}')"))
+    return [*errors, too_long(path, MAX_MANAGER)] if len(name) > MAX_MANAGER else errors
 
 
 def _check_template_update(after: Object, before: Object, old: Object) -> list[FieldError]:
@@ -349,8 +454,10 @@ RULES = (
         counts=spec_changed,
         default=default_job,
         create=_create_job,
+        update=_update_job,
         check=check_job,
-        warn=template_warnings(),
+        check_new=_check_new_job,
+        warn=_job_warnings("spec"),
         check_update=_check_job_update,
         check_status=check_job_status,
         own_fields=lambda obj: {"status.successful": str((obj.get("status") or {}).get("succeeded") or 0)},
@@ -363,8 +470,12 @@ RULES = (
         has_status=True,
         counts=spec_changed,
         default=default_cron_job,
+        create=_create_cron_job,
+        update=_update_cron_job,
         check=check_cron_job,
-        warn=template_warnings(Path("spec", "jobTemplate", "spec", "template", "spec"), *_JOB_TEMPLATE),
+        check_new=_check_new_cron_job,
+        check_update=_check_cron_job_update,
+        warn=_job_warnings("spec", "jobTemplate", "spec"),
         columns=columns(
             "Name",
             "Schedule",
