@@ -6,6 +6,8 @@ of other API versions are not converted; their field paths are used unchanged.
 
 from __future__ import annotations
 
+from typing import Literal
+
 import msgspec
 import orjson
 
@@ -23,6 +25,7 @@ from orchestrator.apimachinery.field_sets import (
 )
 from orchestrator.apimachinery.layouts import layout
 from orchestrator.apimachinery.leaf import ABSENT, Layout, LayoutError
+from orchestrator.apimachinery.misfits import misfit_text
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.shapes import Shape
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
@@ -89,12 +92,16 @@ def update_managed(
 
     ``version`` is the apiVersion of the request. ``reset``: fields that this write never owns; the default
     ``RESET_MAIN`` fits kinds with a status subresource. Entries in ``new`` replace those of ``live``, except in a write
-    to a subresource. An object without entries stays untracked until the next apply.
+    to a subresource. An object without entries stays untracked until the next apply. A change to a list that has an
+    element without a key cannot be tracked, and leaves the entries of ``live`` as they are.
     """
     entries = _entries_of_update(live, new, subresource)
     if live is not None and not entries:
         return []
-    changed, removed = _compared(live, new, type, RESET_MAIN if reset is None else reset)
+    try:
+        changed, removed = _compared(live, new, type, RESET_MAIN if reset is None else reset)
+    except LayoutError:
+        return [] if live is None else list(live["metadata"].get("managedFields") or ())
     if not changed and not removed:
         return _encoded(entries)
     mine = Entry(manager or "unknown", "Update", version, subresource, changed, rfc3339(now))
@@ -168,6 +175,8 @@ def apply(
     me = Entry(manager or "unknown", "Apply", version, subresource, operation.owned(), rfc3339(now))
     try:
         return operation.run(me, dict(entries), force)
+    except LayoutError as error:
+        raise errors.bad_request(f"{operation.failed('live')}: {misfit_text(operation.live, type) or error}") from None
     except errors.StatusError as conflict:
         if force or manager != "kubectl" or conflict.reason != "Conflict":
             raise
@@ -206,15 +215,15 @@ class _Apply:
         try:
             fields = self.layout.owned(self.applied, "")
         except LayoutError as error:
-            raise errors.bad_request(f"{self._failed()}: {error}") from None
+            raise errors.bad_request(f"{self.failed('patch')}: {error}") from None
         return without(fields, self.reset)
 
-    def _failed(self) -> str:
-        meta = self.applied.get("metadata", {})
+    def failed(self, which: Literal["patch", "live"]) -> str:
+        meta = (self.applied if which == "patch" else self.live).get("metadata", {})
         version, kind = self.applied.get("apiVersion", ""), self.applied.get("kind", "")
         version = version if "/" in version else f"/{version}"
         place = f"{meta.get('namespace', '')}/{meta.get('name', '')}; {version}, Kind={kind}"
-        return f"failed to create typed patch object ({place})"
+        return f"failed to create typed {which} object ({place})"
 
     def run(self, me: Entry, entries: _Entries, force: bool) -> Object:
         before = entries.get(me.identity)
@@ -381,7 +390,7 @@ def _merge_ancient(entries: _Entries) -> None:
 def _conflict(conflicts: list[tuple[Entry, FieldSet]]) -> errors.StatusError:
     causes: list[Object] = []
     lines: list[str] = []
-    for entry, fields in sorted(conflicts, key=lambda pair: pair[0].identity):
+    for entry, fields in sorted(conflicts, key=lambda pair: _conflict_order(pair[0])):
         who = _manager_text(entry)
         lines.append(f"conflicts with {who}:")
         for path in paths(fields):
@@ -394,6 +403,12 @@ def _conflict(conflicts: list[tuple[Entry, FieldSet]]) -> errors.StatusError:
         text = "\n".join(lines)
         message = f"Apply failed with {len(causes)} conflicts: {text}"
     return errors.apply_conflict(message, causes)
+
+
+def _conflict_order(entry: Entry) -> tuple[str, str, str, bool, str]:
+    """Upstream sorts the managers as JSON objects, in which one with a subresource precedes the one without."""
+    manager, operation, version, subresource = entry.identity
+    return f'{manager}"', operation, version, not subresource, subresource
 
 
 def _manager_text(entry: Entry) -> str:

@@ -35,7 +35,14 @@ def _place(key: str) -> tuple[str, Any]:
     if kind != "k":
         return kind, rest
     values = sorted(json.loads(rest).items())
-    return kind, [(name, isinstance(value, str), value) for name, value in values]
+    return kind, [(name, *_rank(value)) for name, value in values]
+
+
+def _rank(value: Any) -> tuple[int, Any]:
+    """Numbers come first, then strings, then all other values."""
+    if isinstance(value, int | float):
+        return 0, value
+    return (1, value) if isinstance(value, str) else (2, _value_text(value))
 
 
 def union(left: FieldSet, right: FieldSet) -> FieldSet:

@@ -79,7 +79,7 @@ class Mapped(Layout):
             return Child(f"f:{name}", layout(shape.items, self._typed), struct=False)
         field = shape.fields.get(name)
         if field is None:
-            if shape.preserve_unknown:
+            if is_open(shape):
                 return Child(f"f:{name}", DEDUCED, struct=False)
             return Child(f"f:{name}", layout(shape.items, self._typed), struct=False) if shape.items else None
         return Child(f"f:{name}", layout(field.type, self._typed), self._absent(field))
@@ -180,8 +180,8 @@ class Mapped(Layout):
         result = dict(live)
         for name, item in applied.items():
             child = self.child(name)
-            if item is None and name in live and child is not None and isinstance(child.layout, Mapped | Listed):
-                continue  # null changes nothing in a map or list that is merged
+            if item is None and live.get(name) and child is not None and isinstance(child.layout, Mapped | Listed):
+                continue  # null changes nothing in a map or list that is merged, unless it is empty
             if child is None or name not in live or item is None:
                 result[name] = item
             else:
@@ -217,6 +217,12 @@ def _named_node(child: Child, node: FieldSet) -> FieldSet:
     return {".": MEMBER, **inner} if child.struct and "." not in inner else inner
 
 
+class _Repeated(list[Any]):
+    """The elements of a list that share one key. They are owned, compared and replaced as a whole."""
+
+    __slots__ = ()
+
+
 class Listed(Layout):
     """The layout of a list that is merged by element: elements are identified by key fields or, in a set, by value."""
 
@@ -231,7 +237,7 @@ class Listed(Layout):
         fields = shape.items.fields if shape.items is not None and keys else {}
         self._only = self._keys[0] if len(self._keys) == 1 else ""
         self._prefix = f'k:{{"{self._only}":'
-        self._defaults = {key: fields[key].default for key in keys if key in fields}
+        self._defaults = {key: _key_default(fields[key], typed) for key in keys if key in fields}
 
     @property
     def items(self) -> Layout:
@@ -240,8 +246,10 @@ class Listed(Layout):
         return self._items
 
     def element(self, item: Any) -> str:
-        """The element's key in a field set. Raises ``LayoutError`` if it has none of the key fields."""
+        """The element's key in a field set. Raises ``LayoutError`` if it has none."""
         if not self._keys:
+            if item is None:
+                raise LayoutError("associative list without keys has an element that's an explicit null")
             return "v:" + _encode_json(item).decode()
         if self._only and item.__class__ is dict:
             value = item.get(self._only)
@@ -252,11 +260,10 @@ class Listed(Layout):
             raise LayoutError(f"associative list with keys may not have {what}")
         keys: dict[str, Any] = {}
         for key in self._keys:
-            value = item.get(key)
-            if value is None:
-                value = self._defaults.get(key)
-            if value is not None:
-                keys[key] = value
+            if key in item:
+                keys[key] = item[key]
+            elif (default := self._defaults.get(key)) is not None:
+                keys[key] = default
         if not keys:
             names = " ".join(map(quote, self._shape.list_map_keys))
             text = f"associative list with keys has an element that omits all key fields [{names}]"
@@ -264,21 +271,27 @@ class Listed(Layout):
         return "k:" + _encode_json(keys).decode()
 
     def elements(self, items: list[Any] | None) -> dict[str, Any]:
-        """Elements by key. Keeps the first of duplicates and skips elements without a key."""
+        """Elements by key. Raises ``LayoutError`` for an element without a key."""
         result: dict[str, Any] = {}
         for item in items or ():
-            try:
-                result.setdefault(self.element(item), item)
-            except LayoutError:
-                continue
+            key = self.element(item)
+            if key not in result:
+                result[key] = item
+            elif isinstance(known := result[key], _Repeated):
+                known.append(item)
+            else:
+                result[key] = _Repeated((known, item))
         return result
+
+    def _whole(self, item: Any) -> FieldSet:
+        return MEMBER if item.__class__ is _Repeated else self.items.added(item)
 
     def added(self, value: Any) -> FieldSet:
         if not value:
             return MEMBER
         result: FieldSet = {".": MEMBER}
         for key, item in self.elements(value).items():
-            result[key] = self.items.added(item)
+            result[key] = self._whole(item)
         return result
 
     def owned(self, value: Any, path: str | None) -> FieldSet:
@@ -292,8 +305,11 @@ class Listed(Layout):
                 if path is None:
                     continue
                 raise LayoutError(f"{path}: element {position}: {error}") from None
-            if key in result and path is not None:
-                raise LayoutError(f"{path}: duplicate entries for key {_key_text(key)}")
+            if key in result:
+                if path is not None:
+                    raise LayoutError(f"{path}: duplicate entries for key {_key_text(key)}")
+                result[key] = MEMBER
+                continue
             fields = self.items.owned(item, None if path is None else path + _key_text(key))
             result[key] = {".": MEMBER, **fields} if fields else MEMBER
         return result
@@ -307,17 +323,24 @@ class Listed(Layout):
         for key, item in news.items():
             was = olds.get(key, ABSENT)
             if was is ABSENT:
-                changed[key] = self.items.added(item)
+                changed[key] = self._whole(item)
             elif was is not item and was != item:
-                more, less = self.items.compare(was, item)
+                more, less = self._compare_element(was, item)
                 if more is not None:
                     changed[key] = more
                 if less is not None:
                     removed[key] = less
         for key, item in olds.items():
             if key not in news:
-                removed[key] = self.items.added(item)
+                removed[key] = self._whole(item)
         return changed or None, removed or None
+
+    def _compare_element(self, old: Any, new: Any) -> tuple[FieldSet | None, FieldSet | None]:
+        if old.__class__ is not _Repeated and new.__class__ is not _Repeated:
+            return self.items.compare(old, new)
+        if old.__class__ is new.__class__:
+            return MEMBER, None
+        return self._whole(new), self._whole(old)
 
     def merge(self, live: Any, applied: Any) -> Any:
         """Merge two lists: applied elements in their order, other live elements at their position between them."""
@@ -339,7 +362,7 @@ class Listed(Layout):
         return result
 
     def _merged(self, live: Any, applied: Any) -> Any:
-        return applied if live is ABSENT else self.items.merge(live, applied)
+        return applied if live is ABSENT or isinstance(live, _Repeated) else self.items.merge(live, applied)
 
     def remove(self, value: Any, fields: FieldSet) -> Any:
         if not isinstance(value, list):
@@ -354,6 +377,18 @@ class Listed(Layout):
 
     def named(self, fields: FieldSet) -> FieldSet:
         return {key: self.items.named(node) if node else node for key, node in fields.items()}
+
+
+def _key_default(field: FieldShape, typed: bool) -> Any:
+    """The value of an omitted key field, or None. A field that Go always writes defaults to its zero value."""
+    if field.default is None and typed and not field.flags & (POINTER | OMIT_EMPTY):
+        return _ZEROS.get(field.type.kind)
+    return field.default
+
+
+def is_open(shape: Shape) -> bool:
+    """Whether an applied configuration may have fields that this type of object does not declare."""
+    return shape.preserve_unknown or (shape.structural and not shape.fields)
 
 
 def _needs_escape(text: str) -> bool:

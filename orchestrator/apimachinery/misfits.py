@@ -1,6 +1,6 @@
 """Why an applied configuration does not match its type, in the words of structured-merge-diff.
 
-Only configurations that Go's decoder refuses are looked at: server-side apply reports their shape before their values.
+Server-side apply reports the shape of a configuration before its conflicts, and those before its values.
 """
 
 from __future__ import annotations
@@ -9,15 +9,16 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from orchestrator.apimachinery.field_sets import path_text
-from orchestrator.apimachinery.layouts import Listed, layout
+from orchestrator.apimachinery.layouts import Listed, is_open, layout
 from orchestrator.apimachinery.leaf import LayoutError
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.shapes import Shape
 from orchestrator.apimachinery.strategic_patch import go_text
 
-_STRINGS: Final = frozenset(("string", "time", "micro_time", "bytes"))
+_STRINGS: Final = frozenset(("string", "bytes"))
 _NUMBERS: Final = frozenset(("int32", "int64", "number"))
-_UNTYPED: Final = frozenset(("int_or_string", "quantity"))
+_UNTYPED: Final = frozenset(("time", "micro_time", "quantity"))
+"""Kinds for which any scalar passes here. An int-or-string has no type in OpenAPI, so every value passes."""
 _MAPS: Final = frozenset(("object", "map"))
 _GO: Final = {str: "string", bool: "bool", int: "int64", float: "float64", list: "[]interface {}"}
 
@@ -35,20 +36,27 @@ def _misfits(value: Any, shape: Shape, path: str) -> Iterator[tuple[str, str]]:
         yield from _in_map(value, shape, path)
     elif shape.kind == "list":
         yield from _in_list(value, shape, path)
-    elif text := _scalar_misfit(value, shape.kind):
+    elif text := _scalar_misfit(value, _scalar_kind(shape)):
         yield path, text
+
+
+def _scalar_kind(shape: Shape) -> str:
+    """A custom resource's string with a format is checked like a time."""
+    formatted = shape.structural and shape.kind == "string" and shape.format not in ("", "byte")
+    return "time" if formatted else shape.kind
 
 
 def _in_map(value: Any, shape: Shape, path: str) -> Iterator[tuple[str, str]]:
     if not isinstance(value, dict):
-        yield path, f"expected map, got &{{{_shown(value)}}}"
+        if not (shape.structural and shape.preserve_unknown):  # such a schema may have no type
+            yield path, f"expected map, got &{{{_shown(value)}}}"
         return
     for name, item in value.items():
         field = shape.fields.get(name)
         inner = field.type if field is not None else shape.items
         if inner is not None:
             yield from _misfits(item, inner, f"{path}.{name}")
-        elif not shape.preserve_unknown:
+        elif not is_open(shape):
             yield f"{path}.{name}", "field not declared in schema"
 
 

@@ -1,0 +1,96 @@
+"""Field management of list elements with repeated, omitted or null keys, and of configurations of the wrong shape."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from orchestrator.api.openapi_types import from_openapi
+from orchestrator.api.schema import schema
+from orchestrator.apimachinery.apply import update_managed
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.field_sets import in_order
+from orchestrator.apimachinery.misfits import misfit_text
+from tests.apimachinery.test_apply import NOW, TYPE, applied, deployment, managers, updated
+
+A, B = {"name": "V", "value": "a"}, {"name": "V", "value": "b"}
+WHOLE = {".": {}, "f:name": {}, "f:value": {}}
+PROPERTIES = {
+    "limits": {"type": "object", "additionalProperties": {"type": "integer"}},
+    "when": {"type": "string", "format": "date-time"},
+    "port": {"x-kubernetes-int-or-string": True},
+    "free": {"x-kubernetes-preserve-unknown-fields": True},
+    "bare": {"type": "object"},
+}
+
+
+def with_env(*env: Any) -> dict[str, Any]:
+    return deployment(template={"spec": {"containers": [{"name": "c", "env": list(env)}]}})
+
+
+def owned_variable(obj: Any, manager: str) -> Any:
+    containers = managers(obj)[manager]["f:spec"]["f:template"]["f:spec"]["f:containers"]
+    return containers['k:{"name":"c"}']["f:env"].get('k:{"name":"V"}')
+
+
+@pytest.mark.parametrize(("old", "new", "owned"), [([A], [A, B], {}), ([A, A], [A, B], {}), ([A, B], [A], WHOLE)])
+def test_elements_with_one_key_change_their_owner_as_a_whole(old: Any, new: Any, owned: Any) -> None:
+    obj = updated(updated(None, with_env(*old), "first"), with_env(*new), "second")
+    assert (owned_variable(obj, "first"), owned_variable(obj, "second")) == (None, owned)
+
+
+def test_an_apply_replaces_all_elements_with_its_key() -> None:
+    obj = applied(updated(None, with_env(A, B), "first"), with_env({"name": "V"}), "me", force=True)
+    assert obj["spec"]["template"]["spec"]["containers"][0]["env"] == [{"name": "V"}]
+
+
+@pytest.mark.parametrize(("element", "key"), [({"value": "a"}, 'k:{"name":""}'), ({"name": None}, 'k:{"name":null}')])
+def test_an_omitted_key_is_its_zero_value_and_a_null_stays(element: Any, key: str) -> None:
+    assert repr(key) in str(managers(applied(None, with_env(element), "me")))
+
+
+def test_null_keys_are_sorted_last() -> None:
+    keys = ['k:{"port":9}', 'k:{"port":80}', 'k:{"port":"a"}', 'k:{"port":null}']
+    assert list(in_order({key: {} for key in reversed(keys)})) == keys
+
+
+def test_a_list_with_a_keyless_element_leaves_the_managers_as_they_were() -> None:
+    def entries(live: Any, secret: Any) -> Any:
+        type = schema().type("", "v1", "ServiceAccount")
+        return update_managed(live, {"metadata": {}, "secrets": [secret]}, type, "me", version="v1", now=NOW)
+
+    before = entries(None, {"name": "a"})
+    assert entries(None, {}) == []
+    assert entries({"metadata": {"managedFields": before}, "secrets": [{"name": "a"}]}, {}) == before
+
+
+def test_null_over_an_empty_object_is_a_change() -> None:
+    live = {**updated(None, deployment(), "first"), "status": {}}
+    assert applied(live, {**deployment(), "status": None}, "me")["metadata"]["managedFields"][0]["time"]
+
+
+def test_a_conflict_names_the_entry_of_a_subresource_first() -> None:
+    live = updated(None, deployment(replicas=1, paused=True), "it")
+    live = updated(live, deployment(replicas=2, paused=True), "it", subresource="scale")
+    with pytest.raises(StatusError, match=r"(?s)\.spec\.replicas.*\.spec\.paused"):
+        applied(live, deployment(replicas=3, paused=False), "me")
+
+
+def test_a_set_has_no_null_and_a_time_is_any_scalar() -> None:
+    text = misfit_text({"metadata": {"finalizers": [None], "deletionTimestamp": 5}}, TYPE)
+    assert text.startswith(".metadata.finalizers: element 0: ")
+    assert text.endswith("explicit null")
+
+
+@pytest.mark.parametrize(
+    ("value", "text"),
+    [
+        ({"limits": []}, ".limits: expected map, got &{[]}"),
+        ({"limits": {"a": "b"}}, ".limits.a: expected numeric (int or float), got string"),
+        ({"when": ["a"]}, ".when: expected any scalar, got &{[a]}"),
+        ({"when": 5, "port": [], "free": "x", "bare": {"a": 1}}, ""),
+    ],
+)
+def test_the_shape_of_a_custom_object(value: Any, text: str) -> None:
+    assert misfit_text(value, from_openapi({"type": "object", "properties": PROPERTIES})) == text
