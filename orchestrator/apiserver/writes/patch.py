@@ -9,7 +9,7 @@ import orjson
 from orchestrator.api.check import check
 from orchestrator.api.custom.catalog import Catalog
 from orchestrator.api.custom.definition import CustomResource
-from orchestrator.api.schema import Resource
+from orchestrator.api.schema import Resource, Type
 from orchestrator.apimachinery import errors, json_patch, merge_patch, strategic_patch
 from orchestrator.apimachinery.copying import deep
 from orchestrator.apimachinery.encoded import Object
@@ -47,6 +47,8 @@ def patch(call: Call, old: Object | None, kinds: Catalog) -> Object:
     """Raises NotFound when there is no object, Invalid when the patch does not fit it."""
     if call.request.patch_type is PatchType.APPLY:
         return _apply(call, old, kinds)
+    if call.request.patch_type is PatchType.STRATEGIC and isinstance(call.resource, CustomResource):
+        raise errors.unsupported_media_type(OF_CUSTOM)
     if old is None:
         raise call.not_found()
     document = call.body()
@@ -160,8 +162,6 @@ def patch_document(
             case PatchType.JSON:
                 return json_patch.apply(document, patch)
             case PatchType.STRATEGIC:
-                if isinstance(call.resource, CustomResource) and kind is None:
-                    raise errors.unsupported_media_type(OF_CUSTOM)
                 if not isinstance(patch, dict):
                     raise errors.bad_request(NO_OBJECT.format(word_of(patch)))
                 resource = call.resource
@@ -188,7 +188,10 @@ def _apply(call: Call, old: Object | None, kinds: Catalog) -> Object:
     if old is None:
         if call.subresource:
             raise call.not_found()
-        if metadata.get("uid") or metadata.get("resourceVersion"):
+        if uid := metadata.get("uid"):
+            why = f"uid mismatch: the provided object specified uid {uid}, and no existing object was found"
+            raise errors.conflict(call.resource.group, call.resource.plural, call.name, why)
+        if metadata.get("resourceVersion"):
             raise call.conflict()
         if not metadata.get("name"):
             raise unnamed(call)
@@ -196,10 +199,12 @@ def _apply(call: Call, old: Object | None, kinds: Catalog) -> Object:
         metadata.setdefault("name", call.name)
         if metadata.get("resourceVersion") not in (None, "", old["metadata"]["resourceVersion"]):
             raise call.conflict()
-    merged = _converted(call, applied, apply_owned(kinds, call, old, applied), kinds)
+    owned = apply_owned(kinds, call, old, applied)
+    merged = _converted(call, applied, owned, kinds)
     _report_duplicates(call)
     settle_name(call, merged["metadata"])
     rules_of(call.resource).default(merged)
+    _restore_nulls(merged, owned, type_of(kinds, call.resource))
     if old is None:
         for key in SYSTEM_METADATA:
             merged["metadata"].pop(key, None)
@@ -208,6 +213,23 @@ def _apply(call: Call, old: Object | None, kinds: Catalog) -> Object:
         if metadata.get("uid"):  # A changed uid is left for the validation to refuse.
             merged["metadata"]["uid"] = metadata["uid"]
     return merged
+
+
+def _restore_nulls(value: Any, merged: Any, type: Type) -> None:
+    """Put back the nulls of a custom object that no default replaced. Other writes drop a null in a field that is not
+    nullable; an apply leaves it for validation to refuse."""
+    if not type.structural:
+        return
+    if isinstance(value, list) and isinstance(merged, list) and type.items is not None:
+        for item, before in zip(value, merged, strict=False):
+            _restore_nulls(item, before, type.items)
+    elif isinstance(value, dict) and isinstance(merged, dict):
+        for name, before in merged.items():
+            inner = type.fields[name].type if name in type.fields else type.items
+            if inner is not None and inner.structural and before is None:
+                value.setdefault(name, None)
+            elif inner is not None:
+                _restore_nulls(value.get(name), before, inner)
 
 
 def _report_duplicates(call: Call) -> None:
@@ -238,8 +260,7 @@ def _configuration(call: Call, kinds: Catalog) -> Object:
 
 def _typed(call: Call, body: Object, kinds: Catalog) -> Object:
     """The configuration as it was sent, with its types checked: a manager owns the empty values that it names."""
-    result = check(body, type_of(kinds, call.resource))
-    if (result.errors or result.unknown) and (why := misfit_text(body, type_of(kinds, call.resource))):
+    if why := misfit_text(body, type_of(kinds, call.resource)):
         place, kind = _described(call, body)
         raise errors.bad_request(f"failed to create typed patch object ({place}; {kind}): {why}")
     return body
@@ -259,7 +280,7 @@ def _converted(call: Call, applied: Object, merged: Object, kinds: Catalog) -> O
     result = check(merged, type_of(kinds, call.resource))
     if result.errors:
         place, kind = _described(call, applied)
-        why = _decoded_by_converter(result.errors[0])
+        why = _decoded_by_converter(result.misfit or result.errors[0])
         text = f"to proper version: unable to convert unstructured object to {kind}: {why}"
         raise errors.bad_request(f"failed to convert new object ({place}; {kind}) {text}")
     obj: Object = deep(result.obj)
