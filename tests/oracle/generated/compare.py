@@ -17,6 +17,7 @@ from http.client import RemoteDisconnected
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from orchestrator.apimachinery.meta import MAX_GENERATED_BASE
 from tests.oracle.cases import Case
 from tests.oracle.cases import setup as namespace
 from tests.oracle.generated.episodes import requests, setup
@@ -24,6 +25,8 @@ from tests.oracle.record import Server, kubernetes
 
 Recorded = tuple[Case, dict[str, Any]]
 WAIT_SECONDS = 30
+CACHE_SECONDS = 0.1
+"""The pause before a list that kube-apiserver answers from its cache, which lags behind the last write."""
 KNOWN = Path(__file__).parent / "known.txt"
 WORDS = re.compile(r"body\.message: |body\.details\.causes")
 SAMPLE = Path(__file__).parent / "sample.jsonl.gz"
@@ -51,6 +54,8 @@ def prepare(server: Server) -> None:
 def record(server: Server, seed: int, amount: int) -> Iterator[Recorded]:
     prepare(server)
     for case in requests(seed, amount):
+        if case.path.endswith("resourceVersion=0"):
+            time.sleep(CACHE_SECONDS)
         try:
             yield case, server.send(case)
         except RemoteDisconnected:  # the handler of kube-apiserver panicked, which is no answer to compare with
@@ -119,6 +124,16 @@ def comparable(value: Any, key: str = "") -> Any:
     return without_objects(value) if key == "message" and isinstance(value, str) else value
 
 
+def without_suffix(case: Case, answer: dict[str, Any]) -> Any:
+    """The answer without the random end of a name that the server made from the request's ``generateName``."""
+    metadata = case.body.get("metadata") if case.method == "POST" and isinstance(case.body, dict) else None
+    base = metadata.get("generateName") if isinstance(metadata, dict) and not metadata.get("name") else None
+    if not base or not isinstance(base, str):
+        return answer
+    start = re.escape(json.dumps(base[:MAX_GENERATED_BASE])[1:-1])
+    return json.loads(re.sub(rf'(?<="{start})[b-df-hj-np-tv-xz24-9]{{5}}(?=\\?")', "<x>", json.dumps(answer)))
+
+
 def _in_order(status: dict[str, Any]) -> dict[str, Any]:
     """The causes of a refusal in the order of their fields: Go walks over maps in any order."""
     details = status.get("details") or {}
@@ -155,7 +170,8 @@ def differing(server: Server, recorded: Iterable[Recorded]) -> Iterator[tuple[Ca
     """Every request, with what differs in Podium's answer."""
     prepare(server)
     for case, answer in recorded:
-        yield case, list(differences(comparable(expected(answer)), comparable(server.send(case))))
+        wanted, found = (comparable(without_suffix(case, each)) for each in (expected(answer), server.send(case)))
+        yield case, list(differences(wanted, found))
 
 
 def listed() -> list[re.Pattern[str]]:
