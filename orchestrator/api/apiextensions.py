@@ -8,7 +8,7 @@ from typing import Any
 from orchestrator.api.cells import columns, name_of
 from orchestrator.api.custom.declaration import approval_errors, bundle_errors, conversion_errors, version_errors
 from orchestrator.api.custom.ineffective import ineffective
-from orchestrator.api.custom.vetting import is_cost_error, vet
+from orchestrator.api.custom.vetting import is_cost_error, status_errors, vet
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.zeros import zero_status
 from orchestrator.apimachinery.encoded import Object
@@ -107,7 +107,7 @@ def _check_versions(versions: list[Object]) -> list[FieldError]:
     names = [each.get("name") or "" for each in versions]
     shared = _shared_schema(versions)
     if shared is not None:
-        errors.extend(vet(shared, _SHARED))
+        errors.extend(_check_schema(shared, _SHARED, versions))
     for position, version in enumerate(versions):
         place = path.index(position)
         errors.extend(invalid(place.child("name"), names[position], t) for t in dns_1035_label(names[position]))
@@ -115,7 +115,7 @@ def _check_versions(versions: list[Object]) -> list[FieldError]:
         if not schema:
             errors.append(required(place.child("schema", "openAPIV3Schema")))
         elif shared is None:
-            errors.extend(vet(schema, place.child("schema", "openAPIV3Schema")))
+            errors.extend(_check_schema(schema, place.child("schema", "openAPIV3Schema"), [version]))
         errors.extend(version_errors(version, place))
     if sum(bool(each.get("storage")) for each in versions) != 1:
         text = "must have exactly one version marked as storage version"
@@ -123,6 +123,12 @@ def _check_versions(versions: list[Object]) -> list[FieldError]:
     if len(set(names)) != len(names):
         errors.append(invalid(path, names, "must contain unique version names"))
     return errors
+
+
+def _check_schema(schema: Object, path: Path, versions: list[Object]) -> list[FieldError]:
+    """The errors in a schema that ``versions`` have."""
+    has_status = any("status" in (each.get("subresources") or {}) for each in versions)
+    return (status_errors(schema, path) if has_status else []) + vet(schema, path)
 
 
 def _shared_schema(versions: list[Object]) -> Object | None:
@@ -196,12 +202,21 @@ def _warn(obj: Object) -> list[str]:
     return ineffective((each.get("schema") or {}).get("openAPIV3Schema") or {} for each in versions)
 
 
+def _in_schema(error: FieldError) -> str:
+    """The text of an error from the root of its schema on, the same for all versions; "" for other errors."""
+    return str(error).partition(".openAPIV3Schema")[2] if ".openAPIV3Schema" in error.field else ""
+
+
 class _DefinitionRules(Rules):
     __slots__ = ()
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
-        """Ignores CEL cost errors in unchanged schemas, which a release without the limit may have accepted."""
+        """Ignores what an earlier release may have accepted: the errors that the stored schemas have too, and CEL cost
+        errors in unchanged schemas."""
         errors = Rules.validate_update(self, new, old)
+        if any(map(_in_schema, errors)):
+            stored = set(map(_in_schema, _check(old))) - {""}
+            errors = [each for each in errors if is_cost_error(each) or _in_schema(each) not in stored]
         before = {each.get("name"): each.get("schema") for each in (old.get("spec") or {}).get("versions") or ()}
         versions = enumerate((new.get("spec") or {}).get("versions") or ())
         same = [place for place, each in versions if each.get("schema") == before.get(each.get("name"))]

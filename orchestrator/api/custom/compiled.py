@@ -16,6 +16,7 @@ from orchestrator.api.custom.expressions import Expressions
 from orchestrator.api.custom.normalizing import Normalize, has_defaults, normalizer
 from orchestrator.api.custom.printing import columns_of
 from orchestrator.api.custom.rule_fields import has_rules
+from orchestrator.api.custom.scaling import scale_errors
 from orchestrator.api.custom.structural import ABSENT, duplicates, faults, has_unique_lists
 from orchestrator.api.openapi_types import from_openapi
 from orchestrator.api.schema import Type
@@ -117,10 +118,14 @@ class CustomRules(Rules):
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         return [*Rules.validate_status(self, new, old)]
 
+    def wants_qualified_finalizers(self) -> bool:
+        return False
+
 
 def _rules(definition: Object, version: Object, given: Object, selectable: tuple[str, ...]) -> Rules:
     spec = definition["spec"]
     has_status = "status" in (version.get("subresources") or {})
+    scale = (version.get("subresources") or {}).get("scale")
     columns, row = columns_of(version)
     expressions = Expressions(given)
 
@@ -134,6 +139,8 @@ def _rules(definition: Object, version: Object, given: Object, selectable: tuple
 
     def checked(new: Object, old: Object | None) -> list[FieldError]:
         found = list(faults(new, given, ROOT, ABSENT if old is None else old))
+        if scale:
+            found += scale_errors(scale, new, old)
         if unique and (old is None or not any(duplicates(old, given, ROOT))):
             found += duplicates(new, given, ROOT)
         if not ruled:

@@ -86,7 +86,8 @@ def test_a_definition_is_vetted_when_it_is_made() -> None:
 @pytest.mark.parametrize("pattern", ["a**", "(?=b)", r"\C", r"(a)\1", "[a-z", "a{1001}"])
 def test_a_pattern_has_to_be_one_of_go(pattern: str) -> None:
     text = {"type": "string", "pattern": pattern}
-    nested = {"type": "object", "anyOf": [{"properties": {"a": {"pattern": pattern}}}]}
+    declared = {"type": "object", "properties": {"a": {"type": "string"}}}
+    nested = {**declared, "anyOf": [{"properties": {"a": {"pattern": pattern}}}]}
     for schema in ({"type": "object", "properties": {"a": text}}, nested):
         [fault] = vet(schema, Path("schema"))
         assert fault.field.endswith("[a].pattern")
