@@ -18,9 +18,42 @@ from orchestrator.apimachinery.apply import RESET_MAIN, RESET_STATUS
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError
 from orchestrator.apimachinery.field_sets import MEMBER, FieldSet
-from orchestrator.apimachinery.meta import validate_object_meta, validate_object_meta_update
-from orchestrator.apimachinery.names import NameRule, dns_subdomain
+from orchestrator.apimachinery.meta import unqualified_finalizers, validate_object_meta, validate_object_meta_update
+from orchestrator.apimachinery.names import NameRule, dns_subdomain, path_segment
 from orchestrator.apimachinery.tables import Column
+
+ANY_FINALIZER = frozenset(
+    ("admissionregistration.k8s.io", "apiextensions.k8s.io", "apiregistration.k8s.io", "node.k8s.io")
+)
+"""The built-in groups that accept finalizers without a domain, as custom kinds do."""
+NAMED_ONCE = frozenset(
+    (
+        "CSIDriver",
+        "CronJob",
+        "CustomResourceDefinition",
+        "DaemonSet",
+        "Deployment",
+        "DeviceTaintRule",
+        "Event",
+        "HorizontalPodAutoscaler",
+        "Job",
+        "Lease",
+        "LeaseCandidate",
+        "NetworkPolicy",
+        "PodCertificateRequest",
+        "PodDisruptionBudget",
+        "PodTemplate",
+        "PriorityClass",
+        "ReplicaSet",
+        "ReplicationController",
+        "ResourceQuota",
+        "ResourceSlice",
+        "Service",
+        "ServiceCIDR",
+        "StatefulSet",
+    )
+)
+"""The built-in kinds whose updates do not apply the name rule to ``generateName``."""
 
 
 def nothing(obj: Object) -> None:
@@ -134,7 +167,7 @@ class Rules:
         return self.warn(new) if self.warn is not None and self.is_news(new, old) else []
 
     def prepare_create(self, obj: Object) -> None:
-        """Sets what the server decides regardless of the client: the initial status, and generation 1."""
+        """Sets what the server decides regardless of the client: the initial status, and generation 1 if it counts."""
         meta = obj["metadata"]
         meta.pop("selfLink", None)
         if self.has_status:
@@ -143,9 +176,7 @@ class Rules:
                 obj.pop("status", None)
             else:
                 obj["status"] = status
-        if self.counts is None:
-            meta.pop("generation", None)
-        else:
+        if self.counts is not None:
             meta["generation"] = 1
         self.create(obj)
 
@@ -162,6 +193,7 @@ class Rules:
 
     def prepare_status(self, new: Object, old: Object) -> None:
         """Restores everything but the status and the metadata."""
+        _keep(new["metadata"], old["metadata"], "deletionTimestamp")
         self._keep_metadata(new["metadata"], old["metadata"])
         for key in [key for key in new if key not in old and key not in ("metadata", "status")]:
             del new[key]
@@ -172,8 +204,11 @@ class Rules:
 
     def validate(self, obj: Object) -> list[FieldError]:
         """The errors in a new object, after its defaults and its generated name were set."""
+        meta = obj["metadata"]
         name_rule = self.name_rule if self.name_rule_of is None else self.name_rule_of(obj)
-        errors = validate_object_meta(obj["metadata"], self.namespaced, name_rule=name_rule)
+        errors = validate_object_meta(meta, self.namespaced, name_rule=name_rule)
+        if meta.get("finalizers") and self.wants_qualified_finalizers():
+            errors.extend(unqualified_finalizers(meta))
         more = self.check(obj)
         if self.check_new is not no_errors:
             more = more + self.check_new(obj)
@@ -181,7 +216,11 @@ class Rules:
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         """The errors in an object that replaces ``old``."""
-        errors = validate_object_meta_update(new["metadata"], old["metadata"])
+        meta, before = new["metadata"], old["metadata"]
+        name_rule = path_segment if self.kind in NAMED_ONCE else self.name_rule
+        errors = validate_object_meta_update(meta, before, name_rule=name_rule)
+        if meta.get("finalizers") and self.wants_qualified_finalizers():
+            errors.extend(unqualified_finalizers(meta, before.get("finalizers") or ()))
         if self.change_first:
             errors.extend(self.check_update(new, old))
         if "spec" not in new or spec_changed(new, old):
@@ -195,6 +234,12 @@ class Rules:
         errors = validate_object_meta_update(new["metadata"], old["metadata"])
         errors.extend(self.check_status(new, old))
         return errors
+
+    def wants_qualified_finalizers(self) -> bool:
+        """Whether the finalizers that a create or an update adds need a domain."""
+        if self.kind == "PodDisruptionBudget" or (self.kind == "Event" and not self.group):
+            return False
+        return self.group not in ANY_FINALIZER
 
     def fields(self, obj: Object) -> dict[str, str]:
         """The fields that a field selector can use: name, namespace and those of the kind."""

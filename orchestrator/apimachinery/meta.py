@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Any, Protocol
 
 from orchestrator.apimachinery.encoded import Object
@@ -16,7 +16,7 @@ from orchestrator.apimachinery.field import (
     required,
     too_long,
 )
-from orchestrator.apimachinery.names import NameRule, dns_label, dns_subdomain, label_key, label_value
+from orchestrator.apimachinery.names import NameRule, dns_label, dns_subdomain, label_key, label_value, path_segment
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339, rfc3339_micro
 
@@ -31,6 +31,7 @@ __all__ = [
     "parse_time",
     "rfc3339",
     "rfc3339_micro",
+    "unqualified_finalizers",
     "validate_annotations",
     "validate_field_manager",
     "validate_labels",
@@ -48,6 +49,7 @@ _SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 _SUFFIX_LENGTH = 5
 ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"
+STANDARD_FINALIZERS = frozenset((ORPHAN, FOREGROUND, "kubernetes"))
 MIRROR = "kubernetes.io/config.mirror"
 """The annotation of mirror pods: copies of the pods that a node runs from local files."""
 
@@ -77,8 +79,8 @@ def validate_object_meta(
     """The errors in a new object's metadata. ``generateName`` must already be resolved to a name."""
     errors: list[FieldError] = []
     base = meta.get("generateName")
-    if base:
-        errors.extend(invalid(path.child("generateName"), base, text) for text in name_rule(_masked(base)))
+    if base and (texts := _base_faults(base, name_rule)):
+        errors.extend(invalid(path.child("generateName"), base, text) for text in texts)
     name = meta.get("name")
     if not name:
         errors.append(required(path.child("name"), "name or generateName is required"))
@@ -91,9 +93,21 @@ def validate_object_meta(
     return errors
 
 
-def validate_object_meta_update(new: Object, old: Object, path: Path = _METADATA) -> list[FieldError]:
-    """The errors in updated metadata, such as changed immutable fields or new finalizers on an object being deleted."""
+def validate_object_meta_update(
+    new: Object, old: Object, path: Path = _METADATA, *, name_rule: NameRule = path_segment
+) -> list[FieldError]:
+    """The errors in updated metadata, such as changed immutable fields or new finalizers on an object being deleted.
+
+    A changed ``generateName`` must be a path segment and satisfy ``name_rule``.
+    """
     errors: list[FieldError] = []
+    base = new.get("generateName")
+    if base and base != old.get("generateName"):
+        texts = dict.fromkeys((*_base_faults(base, path_segment), *_base_faults(base, name_rule)))
+        errors.extend(invalid(path.child("generateName"), base, text) for text in texts)
+    finalizers = new.get("finalizers")
+    if finalizers and finalizers != old.get("finalizers"):
+        errors.extend(_validate_finalizers(finalizers, path.child("finalizers"), old.get("finalizers") or ()))
     if old.get("deletionTimestamp"):
         errors.extend(_validate_no_new_finalizers(new.get("finalizers"), old.get("finalizers"), path))
     if not new.get("resourceVersion"):
@@ -106,11 +120,29 @@ def validate_object_meta_update(new: Object, old: Object, path: Path = _METADATA
     for key in _IMMUTABLE:
         if new.get(key) != old.get(key):
             errors.extend(immutable(path.child(key), new.get(key), old.get(key)))
+    grace = new.get("deletionGracePeriodSeconds")
+    if grace != old.get("deletionGracePeriodSeconds"):  # Here 0 differs from an absent value.
+        errors.append(invalid(path.child("deletionGracePeriodSeconds"), grace, "field is immutable"))
     _validate_changed_parts(new, old, path, errors)
     return errors
 
 
-_IMMUTABLE = ("name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds")
+_IMMUTABLE = ("name", "namespace", "uid", "creationTimestamp", "deletionTimestamp")
+
+
+def unqualified_finalizers(meta: Object, stored: Collection[str] = ()) -> list[FieldError]:
+    """The errors for finalizers without a domain. Those in ``stored``, which the object has already, are accepted."""
+    text = "name is neither a standard finalizer name nor is it fully qualified"
+    return [
+        invalid(_METADATA.child("finalizers").index(position), name, text)
+        for position, name in enumerate(meta["finalizers"])
+        if "/" not in name and name not in STANDARD_FINALIZERS and name not in stored
+    ]
+
+
+def _base_faults(base: str, name_rule: NameRule) -> list[str]:
+    """What is wrong with a ``generateName``. As the start of a path segment it may be "." or ".."."""
+    return name_rule(f"{base}a" if name_rule is path_segment else _masked(base))
 
 
 def _masked(base: str) -> str:
@@ -156,8 +188,8 @@ def _bytes(text: str) -> int:
     return len(text) if text.isascii() else len(text.encode())
 
 
-def _validate_finalizers(finalizers: list[str], path: Path) -> list[FieldError]:
-    errors = [invalid(path, name, text) for name in finalizers for text in label_key(name)]
+def _validate_finalizers(finalizers: list[str], path: Path, stored: Collection[str] = ()) -> list[FieldError]:
+    errors = [invalid(path, name, text) for name in finalizers if name not in stored for text in label_key(name)]
     if ORPHAN in finalizers and FOREGROUND in finalizers:
         errors.append(invalid(path, finalizers, f"finalizer {ORPHAN} and {FOREGROUND} cannot be both set"))
     return errors

@@ -12,6 +12,7 @@ from orchestrator.apimachinery.meta import parse_time, rfc3339
 from orchestrator.apiserver.call import Call, answer
 from orchestrator.apiserver.storage import encoded_of
 from orchestrator.apiserver.writes.delete_options import FOREGROUND, ORPHAN, PROPAGATION
+from orchestrator.apiserver.writes.validation import EVENTS
 from orchestrator.apiserver.writes.write import Write, changed_parts
 from orchestrator.client.protocol import Options, Response, Want
 from orchestrator.store.protocol import Change, Value
@@ -45,19 +46,25 @@ def warn_of_orphans(call: Call, options: Options) -> None:
 def check_preconditions(call: Call, options: Options, obj: Object) -> None:
     metadata = obj["metadata"]
     uid, revision = options.precondition_uid, options.precondition_resource_version
-    name = metadata["name"]
     if uid and uid != metadata.get("uid"):
-        why = (
-            f"the UID in the precondition ({uid}) does not match the UID in record ({metadata.get('uid', '')}). "
-            "The object might have been deleted and then recreated"
-        )
-        raise errors.conflict(call.resource.group, call.resource.kind, name, why)
+        guess = "deleted and then recreated"
+        raise _unmet(call, metadata["name"], "UID", (uid, metadata.get("uid", "")), guess)
     if revision and revision != metadata.get("resourceVersion"):
-        why = (
-            f"the ResourceVersion in the precondition ({revision}) does not match the ResourceVersion in record "
-            f"({metadata.get('resourceVersion', '')}). The object might have been modified"
-        )
-        raise errors.conflict(call.resource.group, call.resource.kind, name, why)
+        versions = revision, metadata.get("resourceVersion", "")
+        raise _unmet(call, metadata["name"], "ResourceVersion", versions, "modified")
+
+
+def _unmet(call: Call, name: str, field: str, values: tuple[str, str], guess: str) -> errors.StatusError:
+    """The conflict of a precondition. ``values`` are the wanted and the stored value of ``field``."""
+    resource, (wanted, found) = call.resource, values
+    if resource.kind == "Namespace" and not resource.group:
+        why = f"Precondition failed: {field} in precondition: {wanted}, {field} in object meta: {found}"
+        return errors.conflict("", resource.plural, name, why)
+    why = (
+        f"the {field} in the precondition ({wanted}) does not match the {field} in record ({found}). "
+        f"The object might have been {guess}"
+    )
+    return errors.conflict("" if resource.group == EVENTS else resource.group, resource.kind, name, why)
 
 
 def _mark_or_remove(write: Write, obj: Object) -> None:
@@ -87,6 +94,8 @@ def _mark_or_remove(write: Write, obj: Object) -> None:
     encoded = _with_metadata(current, metadata)
     if kind == "Namespace":
         metadata.pop("deletionGracePeriodSeconds", None)
+        if "generation" in metadata:
+            metadata["generation"] = obj["metadata"]["generation"]
         marked["status"] = (obj.get("status") or {}) | {"phase": "Terminating"}
         encoded = encode(marked)
     parts = changed_parts(encoded, current)

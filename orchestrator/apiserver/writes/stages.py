@@ -388,6 +388,9 @@ class Stages:
         if not metadata.get("name") and metadata.get("generateName"):
             metadata["name"] = generate_name(metadata["generateName"], self._random)
             write.generated = True
+        elif not metadata.get("name") and resource.kind == "LimitRange" and not resource.group:
+            metadata["name"] = new_uid(self._random)
+            write.generated = True
         metadata["uid"] = new_uid(self._random)
         metadata["creationTimestamp"] = rfc3339(write.call.now)
         write.key = object_key(resource.group, resource.plural, write.call.namespace, metadata.get("name") or "")
@@ -462,9 +465,8 @@ class Stages:
         new, old, current, stored = write.new, write.old, write.current, write.plan.stored
         assert new is not None
         if old is None or current is None:
-            if (
-                new["metadata"].get("resourceVersion") and not write.call.options.dry_run
-            ):  # after admission, as upstream
+            version = new["metadata"].get("resourceVersion")
+            if version and _is_revision(version) and not write.call.options.dry_run:  # after admission, as upstream
                 raise errors.bad_request("resourceVersion should not be set on objects to be created")
             if current is not None:
                 raise errors.already_exists(write.resource.group, write.resource.plural, new["metadata"]["name"])
@@ -479,6 +481,12 @@ class Stages:
             write.result = made = _encoded_over(new, old, current)
             fields = _fields(write, stored, new)
             write.change = Change(current.key, changed_parts(made, current), current.mod_revision, fields)
+
+
+def _is_revision(text: str) -> bool:
+    """Whether a resourceVersion is a positive number of 64 bits. A create ignores any other."""
+    digits = text.lstrip("0")
+    return digits.isascii() and digits.isdecimal() and len(digits) <= 20 and int(digits) < 1 << 64
 
 
 def _is_converted(write: Write) -> bool:

@@ -49,7 +49,7 @@ def check_preconditions(call: Call, obj: Object, old: Object) -> int:
 
 def keep_server_metadata(obj: Object, old: Object) -> None:
     metadata = obj["metadata"] = obj["metadata"] | {"resourceVersion": old["metadata"]["resourceVersion"]}
-    grace = metadata.get("deletionGracePeriodSeconds")
+    grace, deleted = metadata.get("deletionGracePeriodSeconds"), metadata.get("deletionTimestamp")
     for key in SERVER_METADATA:
         if key in old["metadata"]:
             metadata[key] = old["metadata"][key]
@@ -57,6 +57,8 @@ def keep_server_metadata(obj: Object, old: Object) -> None:
             metadata.pop(key, None)
     if grace is not None:
         metadata["deletionGracePeriodSeconds"] = grace  # validation reports a changed grace period
+    if deleted:
+        metadata.setdefault("deletionTimestamp", deleted)  # validation reports that only a delete may set it
 
 
 def unversioned(call: Call) -> errors.StatusError:
