@@ -1,7 +1,7 @@
 """Drops the fields of pod specs whose feature gates are off by default in Kubernetes.
 
 This runs after field tracking, as upstream. A stored object keeps the fields that it already has: otherwise every
-update of it would change an immutable spec.
+update of it would change an immutable spec. ``lifecycle.stopSignal`` is not dropped, because Podium's nodes honour it.
 """
 
 from __future__ import annotations
@@ -72,8 +72,6 @@ def _in_container(container: Object) -> Iterator[Place]:
         if probe := container.get(key):
             yield from _in_handler(probe)
     if lifecycle := container.get("lifecycle"):
-        if "stopSignal" in lifecycle:
-            yield (container, "lifecycle") if len(lifecycle) == 1 else (lifecycle, "stopSignal")
         for key in ("postStart", "preStop"):
             yield from _in_handler(lifecycle.get(key) or {})
 
