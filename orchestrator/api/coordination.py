@@ -15,7 +15,7 @@ GROUP = "coordination.k8s.io"
 
 def _drop_disabled(obj: Object) -> None:
     """Fields of coordinated leader election, which is behind a feature gate."""
-    spec = obj.get("spec") or {}
+    spec = obj.setdefault("spec", {})
     for key in ("strategy", "preferredHolder"):
         spec.pop(key, None)
 
@@ -29,8 +29,6 @@ def _check(obj: Object) -> list[FieldError]:
     if transitions is not None and transitions < 0:
         text = "must be greater than or equal to 0"
         errors.append(invalid(_SPEC.child("leaseTransitions"), transitions, text))
-    if spec.get("holderIdentity") == "":
-        errors.append(invalid(_SPEC.child("holderIdentity"), "", "must not be empty"))
     return errors
 
 
