@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
 from typing import Any
 
 from orchestrator.api.cells import UNSET, age_of, columns, joined, name_of
-from orchestrator.api.strategy import Rules, setdefault
-from orchestrator.apimachinery.addresses import address_errors, endpoint_errors
+from orchestrator.api.kind_warnings import UpdateWarningRules
+from orchestrator.api.strategy import setdefault
+from orchestrator.apimachinery.addresses import REMEMBERED, address_errors, endpoint_errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -19,7 +21,7 @@ from orchestrator.apimachinery.field import (
     required,
     too_many,
 )
-from orchestrator.apimachinery.names import dns_label, dns_subdomain, label_key
+from orchestrator.apimachinery.names import dns_label, dns_subdomain, label_key, label_value
 
 _ADDRESS_TYPES = ("FQDN", "IPv4", "IPv6")
 _PROTOCOLS = ("SCTP", "TCP", "UDP")
@@ -27,7 +29,9 @@ _ENDPOINTS, _PORTS = Path("endpoints"), Path("ports")
 MAX_ENDPOINTS = 1000
 MAX_ADDRESSES = 100
 """The maximum number of addresses of one endpoint."""
-MAX_PORTS = 100
+MAX_PORTS = 20_000
+MAX_HINTS = 8
+_HINTS = (("forZones", label_value), ("forNodes", dns_subdomain))
 
 
 def _default(obj: Object) -> None:
@@ -36,6 +40,17 @@ def _default(obj: Object) -> None:
         setdefault(port, "protocol", "TCP")
     for endpoint in obj.get("endpoints") or ():
         setdefault(endpoint, "conditions", {})
+        if hints := endpoint.get("hints"):
+            for key, _ in _HINTS:
+                for hint in hints.get(key) or ():
+                    setdefault(hint, "name", "")
+
+
+def _drop_topology(obj: Object) -> None:
+    """``deprecatedTopology`` cannot be written in v1."""
+    for endpoint in obj.get("endpoints") or ():
+        if "deprecatedTopology" in endpoint:
+            del endpoint["deprecatedTopology"]
 
 
 def _changed(new: Object, old: Object) -> bool:
@@ -53,9 +68,20 @@ def _check(obj: Object) -> list[FieldError]:
         errors.append(required("addressType"))
     elif kind not in _ADDRESS_TYPES:
         errors.append(not_supported("addressType", kind, _ADDRESS_TYPES))
-    _check_endpoints(obj.get("endpoints") or (), kind or "", errors)
     _check_ports(obj.get("ports") or (), errors)
     return errors
+
+
+def _check_new(obj: Object) -> list[FieldError]:
+    errors: list[FieldError] = []
+    _check_endpoints(obj.get("endpoints") or (), obj.get("addressType") or "", errors)
+    return errors
+
+
+def _check_update(new: Object, old: Object) -> list[FieldError]:
+    """Unchanged endpoints stay valid, even if an earlier release accepted more."""
+    errors = [] if new.get("endpoints") == old.get("endpoints") else _check_new(new)
+    return errors + fixed("addressType", new.get("addressType"), old.get("addressType"))
 
 
 def _check_endpoints(endpoints: Sequence[Object], kind: str, errors: list[FieldError]) -> None:
@@ -64,7 +90,13 @@ def _check_endpoints(endpoints: Sequence[Object], kind: str, errors: list[FieldE
         return
     for position, endpoint in enumerate(endpoints):
         addresses = endpoint.get("addresses") or []
-        if len(addresses) == 1 and not _address_errors(_ENDPOINTS, addresses[0], kind) and "hostname" not in endpoint:
+        if (
+            len(addresses) == 1
+            and _is_valid(addresses[0], kind)
+            and "hostname" not in endpoint
+            and "hints" not in endpoint
+            and ("nodeName" not in endpoint or not dns_subdomain(endpoint["nodeName"]))
+        ):
             continue
         path = _ENDPOINTS.index(position)
         if not addresses:
@@ -72,22 +104,42 @@ def _check_endpoints(endpoints: Sequence[Object], kind: str, errors: list[FieldE
         elif len(addresses) > MAX_ADDRESSES:
             errors.append(too_many(path.child("addresses"), len(addresses), MAX_ADDRESSES))
         for number, address in enumerate(addresses):
-            errors.extend(_address_errors(path.child("addresses").index(number), address, kind))
-        hostname = endpoint.get("hostname")
-        if hostname is not None:
-            errors.extend(invalid(path.child("hostname"), hostname, text) for text in dns_label(hostname))
+            errors.extend(_address_errors(path.child("addresses"), address, kind, number))
+        for key, rule in (("nodeName", dns_subdomain), ("hostname", dns_label)):
+            if (name := endpoint.get(key)) is not None:
+                errors.extend(invalid(path.child(key), name, text) for text in rule(name))
+        errors.extend(_hint_errors(endpoint.get("hints") or {}, path.child("hints")))
 
 
-def _address_errors(path: Path, address: str, kind: str) -> list[FieldError]:
+@lru_cache(REMEMBERED)
+def _is_valid(address: str, kind: str) -> bool:
+    return not _address_errors(_ENDPOINTS, address, kind, 0)
+
+
+def _hint_errors(hints: Object, path: Path) -> Iterator[FieldError]:
+    for key, rule in _HINTS:
+        names = [hint.get("name") or "" for hint in hints.get(key) or ()]
+        if len(names) > MAX_HINTS:
+            yield too_many(path.child(key), len(names), MAX_HINTS)
+            return
+        for position, name in enumerate(names):
+            place = path.child(key).index(position).child("name")
+            if name in names[:position]:
+                yield duplicate(place, name)
+            yield from (invalid(place, name, text) for text in rule(name))
+
+
+def _address_errors(addresses: Path, address: str, kind: str, position: int) -> list[FieldError]:
+    path = addresses.index(position)
     if kind == "FQDN":
         return _name_errors(path, address)
     if kind not in _ADDRESS_TYPES:
         return []
-    errors = address_errors(path, address)
+    errors = address_errors(path, address, canonical=kind == "IPv6")
     if errors:
         return errors
     if (":" in address) is not (kind == "IPv6"):
-        return [invalid(path, address, f"must be an {kind} address")]
+        return [invalid(addresses, address, f"must be an {kind} address"), *endpoint_errors(path, address)]
     return endpoint_errors(path, address)
 
 
@@ -121,8 +173,14 @@ def _check_ports(ports: Sequence[Object], errors: list[FieldError]) -> None:
             errors.extend(invalid(path.child("appProtocol"), application, text) for text in label_key(application))
 
 
+def _warnings(obj: Object) -> list[str]:
+    return ["spec.addressType: FQDN endpoints are deprecated"] if obj.get("addressType") == "FQDN" else []
+
+
 def _row(obj: Object, now: float) -> list[Any]:
-    ports = [str(port["port"]) if port.get("port") is not None else "*" for port in obj.get("ports") or ()]
+    ports = [
+        str(port["port"]) if port.get("port") is not None else port.get("name", "*") for port in obj.get("ports") or ()
+    ]
     addresses = [address for each in obj.get("endpoints") or () for address in each.get("addresses") or ()]
     return [
         name_of(obj),
@@ -134,13 +192,17 @@ def _row(obj: Object, now: float) -> list[Any]:
 
 
 RULES = (
-    Rules(
+    UpdateWarningRules(
         group="discovery.k8s.io",
         kind="EndpointSlice",
         counts=_changed,
         default=_default,
         check=_check,
-        check_update=lambda new, old: fixed("addressType", new.get("addressType"), old.get("addressType")),
+        create=_drop_topology,
+        update=lambda new, _old: _drop_topology(new),
+        check_new=_check_new,
+        check_update=_check_update,
+        warn=_warnings,
         columns=columns("Name", "AddressType", "Ports", "Endpoints", "Age"),
         row=_row,
     ),

@@ -7,6 +7,7 @@ from typing import Any
 
 from orchestrator.api.cells import NONE, age_of, columns, joined, name_of
 from orchestrator.api.core.service_table import balancer_addresses
+from orchestrator.api.kind_warnings import UpdateWarningRules, unusual_address, unusual_addresses
 from orchestrator.api.networking_validation import (
     address_name,
     check_address,
@@ -20,13 +21,15 @@ from orchestrator.api.networking_validation import (
     check_ranges,
     check_ranges_update,
 )
-from orchestrator.api.strategy import Rules, setdefault, spec_changed
+from orchestrator.api.strategy import Rules, filled, nothing, setdefault, spec_changed
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import Path
 from orchestrator.apimachinery.selectors import selector_text
 
 
 def _default_policy(obj: Object) -> None:
     spec = obj.setdefault("spec", {})
+    setdefault(spec, "podSelector", {})
     for direction in ("ingress", "egress"):
         for rule in spec.get(direction) or ():
             for port in rule.get("ports") or ():
@@ -36,8 +39,8 @@ def _default_policy(obj: Object) -> None:
 
 
 def _default_class(obj: Object) -> None:
-    parameters = (obj.get("spec") or {}).get("parameters")
-    if parameters:
+    parameters = obj.setdefault("spec", {}).get("parameters")
+    if parameters is not None:
         setdefault(parameters, "scope", "Cluster")
 
 
@@ -75,16 +78,38 @@ def _cidr_row(obj: Object, now: float) -> list[Any]:
 
 def _address_row(obj: Object, now: float) -> list[Any]:
     parent = (obj.get("spec") or {}).get("parentRef") or {}
-    words = (parent.get("group"), parent.get("resource"), parent.get("namespace"), parent.get("name"))
-    return [name_of(obj), "/".join(word for word in words if word), age_of(obj, now)]
+    resource = ".".join(filter(None, (parent.get("resource"), parent.get("group")))).lower()
+    words = (resource, parent.get("namespace"), parent.get("name"))
+    return [name_of(obj), "/".join(filter(None, words)) or NONE, age_of(obj, now)]
+
+
+def _ingress_warnings(obj: Object) -> list[str]:
+    key = "kubernetes.io/ingress.class"
+    if key in (obj["metadata"].get("annotations") or ()) and "ingressClassName" not in obj["spec"]:
+        return [f"annotation \"{key}\" is deprecated, please use 'spec.ingressClassName' instead"]
+    return []
+
+
+def _policy_warnings(obj: Object) -> list[str]:
+    found: list[str] = []
+    for direction, side in (("ingress", "from"), ("egress", "to")):
+        for position, rule in enumerate(obj["spec"].get(direction) or ()):
+            for number, peer in enumerate(rule.get(side) or ()):
+                if block := peer.get("ipBlock"):
+                    path = Path("spec", direction).index(position).child(side).index(number).child("ipBlock")
+                    found += unusual_address(block.get("cidr") or "", path.child("cidr"))
+                    found += unusual_addresses(block.get("except"), path.child("except"))
+    return found
 
 
 _GROUP = "networking.k8s.io"
 
 RULES = (
-    Rules(
+    UpdateWarningRules(
         group=_GROUP,
         kind="Ingress",
+        default=filled(nothing),
+        warn=_ingress_warnings,
         has_status=True,
         counts=spec_changed,
         check=check_ingress,
@@ -105,9 +130,11 @@ RULES = (
         columns=columns("Name", "Controller", "Parameters", "Age"),
         row=_class_row,
     ),
-    Rules(
+    UpdateWarningRules(
         group=_GROUP,
         kind="NetworkPolicy",
+        warn=_policy_warnings,
+        warn_update=lambda new, _old: _policy_warnings(new),
         counts=spec_changed,
         default=_default_policy,
         check=check_policy,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from orchestrator.api.cells import age_of, columns, name_of
 from orchestrator.api.core.placement_validation import validate_tolerations
 from orchestrator.api.core.resource_validation import validate_resources
+from orchestrator.api.kind_warnings import OLD_NODE_LABELS
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, fixed, invalid
@@ -27,6 +28,11 @@ def _check(obj: Object) -> list[FieldError]:
     return errors
 
 
+def _warnings(obj: Object) -> list[str]:
+    labels = (obj.get("scheduling") or {}).get("nodeSelector") or ()
+    return [f"scheduling.nodeSelector: {OLD_NODE_LABELS[key]}" for key in labels if key in OLD_NODE_LABELS]
+
+
 RULES = (
     Rules(
         group="node.k8s.io",
@@ -35,6 +41,7 @@ RULES = (
         create_on_update=True,
         unconditional_update=False,
         check=_check,
+        warn=_warnings,
         check_update=lambda new, old: fixed("handler", new.get("handler"), old.get("handler")),
         columns=columns("Name", "Handler", "Age"),
         row=lambda obj, now: [name_of(obj), obj.get("handler") or "", age_of(obj, now)],

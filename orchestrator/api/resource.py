@@ -9,9 +9,11 @@ from orchestrator.api.devices.claims import claim_errors, class_errors, template
 from orchestrator.api.devices.slices import slice_changes, slice_errors
 from orchestrator.api.devices.status import drop_deallocated, status_errors
 from orchestrator.api.devices.taints import rule_errors
+from orchestrator.api.kind_warnings import UpdateWarningRules
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, immutable
+from orchestrator.apimachinery.timestamps import age
 
 GROUP = "resource.k8s.io"
 
@@ -74,6 +76,41 @@ def _claim_row(obj: Object, now: float) -> list[Any]:
     return [name_of(obj), _state(obj), age_of(obj, now)]
 
 
+def _drop_disabled(obj: Object) -> None:
+    """Drops the fields of a ResourceSlice that are behind feature gates."""
+    spec = obj.get("spec") or {}
+    for key in ("partitionTypeAttribute", "skipNodeOperations"):
+        spec.pop(key, None)
+    for device in spec.get("devices") or ():
+        device.pop("nodeAllocatableResources", None)
+        for consumption in device.get("consumesCounters") or ():
+            consumption.pop("compatibilityGroups", None)
+        for attribute in (device.get("attributes") or {}).values():
+            for key in ("bools", "ints", "strings", "versions"):
+                attribute.pop(key, None)
+
+
+def _update_slice(new: Object, old: Object) -> None:
+    """As upstream, the generation also counts a change of fields that are then dropped."""
+    if spec_changed(new, old):
+        _drop_disabled(new)
+        if not spec_changed(new, old):
+            new["metadata"]["generation"] = (old["metadata"].get("generation") or 0) + 1
+
+
+def _slice_warnings(obj: Object) -> list[str]:
+    driver = (obj.get("spec") or {}).get("driver") or ""
+    if driver == driver.lower():
+        return []
+    return [f'spec.driver: driver names should be lowercase; "{driver}" contains uppercase characters']
+
+
+def _rule_row(obj: Object, now: float) -> list[Any]:
+    taint = (obj.get("spec") or {}).get("taint") or {}
+    added = age(taint["timeAdded"], now) if taint.get("timeAdded") else ""
+    return [name_of(obj), *(taint.get(key) or "" for key in ("key", "value", "effect")), added, age_of(obj, now)]
+
+
 def _slice_fields(obj: Object) -> dict[str, str]:
     spec = obj.get("spec") or {}
     return {"spec.nodeName": spec.get("nodeName") or "", "spec.driver": spec.get("driver") or ""}
@@ -117,9 +154,13 @@ RULES = (
         columns=columns("Name", "Age"),
         row=name_and_age,
     ),
-    Rules(
+    UpdateWarningRules(
         group=GROUP,
         kind="ResourceSlice",
+        create=_drop_disabled,
+        update=_update_slice,
+        warn=_slice_warnings,
+        warn_update=lambda new, _old: _slice_warnings(new),
         namespaced=False,
         counts=spec_changed,
         index=("spec.nodeName",),
@@ -139,5 +180,7 @@ RULES = (
         unconditional_update=False,
         default=_default_spec,
         check=rule_errors,
+        columns=columns("Name", "Key", "Value", "Effect", "TimeAdded", "Age"),
+        row=_rule_row,
     ),
 )

@@ -7,7 +7,7 @@ from typing import Any
 from orchestrator.api.cells import age_of, columns, name_of
 from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, forbidden, immutable, not_supported
+from orchestrator.apimachinery.field import FieldError, forbidden, immutable, not_supported, required
 
 MAX_USER_PRIORITY = 1_000_000_000
 SYSTEM_PREFIX = "system-"
@@ -15,21 +15,34 @@ SYSTEM_CLASSES = {"system-cluster-critical": 2_000_000_000, "system-node-critica
 _POLICIES = ("PreemptLowerPriority", "Never")
 
 
+def _default(obj: Object) -> None:
+    setdefault(obj, "value", 0)
+    setdefault(obj, "preemptionPolicy", "PreemptLowerPriority")
+
+
+def _system_fault(obj: Object, name: str) -> str:
+    """Why the object is not one of the system's classes; "" if it is."""
+    if name not in SYSTEM_CLASSES:
+        return f"{name} is not a known system priority class"
+    if obj.get("value") != SYSTEM_CLASSES[name]:
+        return f"value of {name} PriorityClass must be {SYSTEM_CLASSES[name]}"
+    return f"globalDefault of {name} PriorityClass must be false" if obj.get("globalDefault") else ""
+
+
 def _check(obj: Object) -> list[FieldError]:
     errors: list[FieldError] = []
     name, value = obj["metadata"].get("name") or "", obj.get("value") or 0
     if name.startswith(SYSTEM_PREFIX):
-        if SYSTEM_CLASSES.get(name) != value:
-            text = (
-                f"priority class names with '{SYSTEM_PREFIX}' prefix are reserved for system use only. "
-                f"error: {name} is not a known system priority class"
-            )
-            errors.append(forbidden("metadata.name", text))
+        if fault := _system_fault(obj, name):
+            text = f"priority class names with '{SYSTEM_PREFIX}' prefix are reserved for system use only. error: "
+            errors.append(forbidden("metadata.name", text + fault))
     elif value > MAX_USER_PRIORITY:
         text = f"maximum allowed value of a user defined priority is {MAX_USER_PRIORITY}"
         errors.append(forbidden("value", text))
     policy = obj.get("preemptionPolicy")
-    if policy not in _POLICIES:
+    if not policy:
+        errors.append(required("preemptionPolicy"))
+    elif policy not in _POLICIES:
         errors.append(not_supported("preemptionPolicy", policy, _POLICIES))
     return errors
 
@@ -53,8 +66,8 @@ RULES = (
         kind="PriorityClass",
         namespaced=False,
         counts=lambda _new, _old: False,
-        default=lambda obj: setdefault(obj, "preemptionPolicy", "PreemptLowerPriority"),
-        check=_check,
+        default=_default,
+        check_new=_check,
         check_update=_check_update,
         columns=columns("Name", "Value:int", "Global-Default:bool", "Age", "PreemptionPolicy"),
         row=_row,

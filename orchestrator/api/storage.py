@@ -5,6 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.api.cells import UNSET, age_of, columns, name_of
+from orchestrator.api.core.claim_validation import check_modes
+from orchestrator.api.core.persistent_sources import source_errors
+from orchestrator.api.kind_warnings import OLD_NODE_LABELS, UpdateWarningRules, old_label_keys
 from orchestrator.api.strategy import Rules, filled, nothing, setdefault, spec_changed
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
@@ -20,6 +23,7 @@ from orchestrator.apimachinery.field import (
     too_long,
 )
 from orchestrator.apimachinery.names import dns_subdomain, label_key
+from orchestrator.apimachinery.quantity import compare
 from orchestrator.apimachinery.selectors import validate_label_selector
 from orchestrator.apimachinery.tables import Column
 
@@ -33,7 +37,15 @@ _GROUP_POLICIES = ("File", "None", "ReadWriteOnceWithFSType")
 _LIFECYCLES = ("Persistent", "Ephemeral")
 MIN_PERIOD_SECONDS = 10
 MAX_DRIVER = 63
+MAX_NODE_ID = 256
+MAX_PARAMETERS = 512
+MAX_MAP_BYTES = 256 * 1024
+"""The maximum size of the keys and values of a class's parameters, and of an attachment's metadata."""
+MAX_MESSAGE_BYTES = 1024
+MIN_TOKEN_SECONDS = 600
+MAX_TOKEN_SECONDS = 2**32
 _SPEC = Path("spec")
+_OF_BINDING = ("claimRef", "capacity", "nodeAffinity", "storageClassName")
 _BINDING = ("Immediate", "WaitForFirstConsumer")
 
 
@@ -48,7 +60,7 @@ def _check_class(obj: Object) -> list[FieldError]:
     if provisioner:
         errors.extend(invalid("provisioner", provisioner.lower(), text) for text in label_key(provisioner.lower()))
     errors.extend(_check_parameters(obj))
-    if obj.get("reclaimPolicy") not in _RECLAIM:
+    if obj.get("reclaimPolicy") not in ("", *_RECLAIM):
         errors.append(not_supported("reclaimPolicy", obj.get("reclaimPolicy"), _RECLAIM))
     if obj.get("volumeBindingMode") not in _BINDING:
         errors.append(not_supported("volumeBindingMode", obj.get("volumeBindingMode"), _BINDING))
@@ -57,28 +69,50 @@ def _check_class(obj: Object) -> list[FieldError]:
 
 
 def _check_parameters(obj: Object) -> list[FieldError]:
-    return [invalid("parameters", "", "field can not be empty.")] if "" in (obj.get("parameters") or {}) else []
+    parameters = obj.get("parameters") or {}
+    if len(parameters) > MAX_PARAMETERS:
+        return [too_long("parameters", MAX_PARAMETERS)]
+    errors = [invalid("parameters", "", "field can not be empty.")] if "" in parameters else []
+    return errors + _check_size(parameters, "parameters")
+
+
+def _check_size(pairs: dict[str, str], path: str) -> list[FieldError]:
+    size = sum(len(key.encode()) + len(value.encode()) for key, value in pairs.items())
+    return [too_long(path, MAX_MAP_BYTES)] if size > MAX_MAP_BYTES else []
 
 
 def _check_topologies(terms: list[Object]) -> list[FieldError]:
     errors: list[FieldError] = []
+    earlier: list[dict[str, set[str]]] = []
     for position, term in enumerate(terms):
-        seen: set[str] = set()
+        seen: dict[str, set[str]] = {}
         for number, need in enumerate(term.get("matchLabelExpressions") or ()):
             path = Path("allowedTopologies").index(position).child("matchLabelExpressions").index(number)
             key, values = need.get("key") or "", need.get("values") or []
             if not values:
                 errors.append(required(path.child("values")))
             errors.extend(
-                duplicate(path.child("values").index(place), value)
-                for place, value in enumerate(values)
-                if value in values[:place]
+                duplicate(path.child("values").index(at), value)
+                for at, value in enumerate(values)
+                if value in values[:at]
             )
             errors.extend(invalid(path.child("key"), key, text) for text in label_key(key))
             if key in seen:
                 errors.append(duplicate(path.child("key"), key))
-            seen.add(key)
+            seen[key] = set(values)
+        place = Path("allowedTopologies").index(position).child("matchLabelExpressions")
+        errors.extend(duplicate(place, "") for other in earlier if other == seen)
+        earlier.append(seen)
     return errors
+
+
+def _class_warnings(obj: Object) -> list[str]:
+    return [
+        f"allowedTopologies[{position}].matchLabelExpressions[{number}].key: {OLD_NODE_LABELS[need['key']]}"
+        for position, term in enumerate(obj.get("allowedTopologies") or ())
+        for number, need in enumerate(term.get("matchLabelExpressions") or ())
+        if need.get("key") in OLD_NODE_LABELS
+    ]
 
 
 def _check_class_update(new: Object, old: Object) -> list[FieldError]:
@@ -103,6 +137,35 @@ def _check_attachment(obj: Object) -> list[FieldError]:
     return errors
 
 
+def _check_inline_volume(obj: Object) -> list[FieldError]:
+    """The spec of an inline volume is that of a CSI volume without the fields of binding."""
+    source = (obj.get("spec") or {}).get("source") or {}
+    spec, path = source.get("inlineVolumeSpec"), _SPEC.child("source", "inlineVolumeSpec")
+    if spec is None or "persistentVolumeName" in source:
+        return []
+    faults = {key: "may not be specified" for key in _OF_BINDING if key in spec}
+    if spec.get("persistentVolumeReclaimPolicy", "Retain") != "Retain":
+        faults["persistentVolumeReclaimPolicy"] = "may only be Retain"
+    if spec.get("volumeMode", "Filesystem") != "Filesystem":
+        faults["volumeMode"] = "may not specify volumeMode other than Filesystem"
+    errors = [forbidden(path.child(key), f"{text} in the context of inline volumes") for key, text in faults.items()]
+    if "csi" not in spec:
+        errors.append(required(path.child("csi"), "has to be specified in the context of inline volumes"))
+    return errors + check_modes(spec.get("accessModes") or [], path.child("accessModes")) + source_errors(spec, path)
+
+
+def _check_attachment_status(new: Object, old: Object) -> list[FieldError]:
+    status = new.get("status") or {}
+    errors = _check_size(status.get("attachmentMetadata") or {}, "status.attachmentMetadata")
+    for key in ("attachError", "detachError"):
+        failure = status.get(key) or {}
+        if len((failure.get("message") or "").encode()) > MAX_MESSAGE_BYTES:
+            errors.append(too_long(f"status.{key}.message", MAX_MESSAGE_BYTES))
+        if (code := failure.get("errorCode") or 0) < 0:
+            errors.append(invalid(f"status.{key}.errorCode", code, "must be between 0 and 2147483647, inclusive"))
+    return errors
+
+
 def _driver_errors(name: str, path: Path) -> list[FieldError]:
     """Validates the name of a CSI driver."""
     if not name:
@@ -119,6 +182,8 @@ def _check_node(obj: Object) -> list[FieldError]:
         errors.extend(_driver_errors(name, path.child("name")))
         if not node:
             errors.append(required(path.child("nodeID")))
+        elif len(node.encode()) > MAX_NODE_ID:
+            errors.append(invalid(path.child("nodeID"), node, f"must be {MAX_NODE_ID} characters or less"))
         if name in seen:
             errors.append(duplicate(path.child("name"), name))
         seen.add(name)
@@ -126,14 +191,41 @@ def _check_node(obj: Object) -> list[FieldError]:
         if count is not None and count < 0:
             text = "must be greater than or equal to 0"
             errors.append(invalid(path.child("allocatable", "count"), count, text))
+        keys = driver.get("topologyKeys") or []
+        for number, key in enumerate(keys):
+            if not key:
+                errors.append(required(path))
+            if key in keys[:number]:
+                errors.append(duplicate(path, key))
+            errors.extend(invalid(path, key, text) for text in label_key(key))
     return errors
+
+
+def _check_node_update(new: Object, old: Object) -> list[FieldError]:
+    """Of a registered driver, only the number of volumes may change."""
+    before = {each.get("name"): _registration(each) for each in (old.get("spec") or {}).get("drivers") or ()}
+    after = map(_registration, (new.get("spec") or {}).get("drivers") or ())
+    return [error for each in after for error in immutable("spec.drivers", each, before.get(each.get("name"), each))]
+
+
+def _registration(driver: Object) -> Object:
+    return {key: value for key, value in driver.items() if value and key != "allocatable"}
 
 
 def _check_capacity(obj: Object) -> list[FieldError]:
     name = obj.get("storageClassName") or ""
     errors = [invalid("storageClassName", name, text) for text in dns_subdomain(name)]
     errors.extend(validate_label_selector(obj.get("nodeTopology"), Path("nodeTopology")))
+    if compare(amount := str(obj.get("capacity") or "0"), "0") < 0:
+        errors.append(invalid("capacity", amount, "must be greater than or equal to 0"))
     return errors
+
+
+def _capacity_warnings(obj: Object) -> list[str]:
+    selector = obj.get("nodeTopology") or {}
+    found = list(old_label_keys(selector.get("matchExpressions"), Path("nodeTopology", "matchExpressions")))
+    old = [key for key in selector.get("matchLabels") or () if key in OLD_NODE_LABELS]
+    return found + [f"nodeTopology.matchLabels.{key}: {OLD_NODE_LABELS[key]}" for key in old]
 
 
 def _check_capacity_update(new: Object, old: Object) -> list[FieldError]:
@@ -164,6 +256,8 @@ def _default_driver(obj: Object) -> None:
     setdefault(spec, "fsGroupPolicy", "ReadWriteOnceWithFSType")
     if not spec.get("volumeLifecycleModes"):
         spec["volumeLifecycleModes"] = ["Persistent"]
+    for request in spec.get("tokenRequests") or ():
+        setdefault(request, "audience", "")
 
 
 def _check_driver(obj: Object) -> list[FieldError]:
@@ -171,6 +265,7 @@ def _check_driver(obj: Object) -> list[FieldError]:
     errors: list[FieldError] = []
     if (policy := spec.get("fsGroupPolicy")) not in _GROUP_POLICIES:
         errors.append(not_supported(_SPEC.child("fsGroupPolicy"), policy, _GROUP_POLICIES))
+    errors.extend(_check_tokens(spec.get("tokenRequests") or []))
     for mode in spec.get("volumeLifecycleModes") or ():
         if mode not in _LIFECYCLES:
             errors.append(not_supported(_SPEC.child("volumeLifecycleModes"), mode, _LIFECYCLES))
@@ -182,6 +277,32 @@ def _check_driver(obj: Object) -> list[FieldError]:
         text = "serviceAccountTokenInSecrets is set but no tokenRequests are specified"
         errors.append(invalid(path, hidden, text))
     return errors
+
+
+def _check_tokens(requests: list[Object]) -> list[FieldError]:
+    errors: list[FieldError] = []
+    seen: set[str] = set()
+    for position, request in enumerate(requests):
+        path, audience = _SPEC.child("tokenRequests").index(position), request.get("audience") or ""
+        seconds = request.get("expirationSeconds", MIN_TOKEN_SECONDS)
+        if audience in seen:
+            errors.append(duplicate(path.child("audience"), audience))
+        elif not MIN_TOKEN_SECONDS <= seconds <= MAX_TOKEN_SECONDS:
+            bound = "less than 10 minutes" if seconds < MIN_TOKEN_SECONDS else "larger than 2^32 seconds"
+            errors.append(invalid(path.child("expirationSeconds"), seconds, f"may not specify a duration {bound}"))
+        seen.add(audience)
+    return errors
+
+
+def _driver_warnings(new: Object, old: Object | None = None) -> list[str]:
+    """Warns when token requests are added or changed and the driver does not say how it wants the tokens."""
+    requests, before = new["spec"].get("tokenRequests"), ((old or {}).get("spec") or {}).get("tokenRequests")
+    if not requests or requests == before or "serviceAccountTokenInSecrets" in new["spec"]:
+        return []
+    return [
+        "spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, "
+        "set to true to prevent possible logging of tokens in volume attributes"
+    ]
 
 
 def _check_driver_update(new: Object, old: Object) -> list[FieldError]:
@@ -242,14 +363,17 @@ RULES = (
         kind="StorageClass",
         namespaced=False,
         default=_default_class,
+        warn=_class_warnings,
         check=_check_class,
         check_update=_check_class_update,
         columns=columns("Name", "Provisioner", "ReclaimPolicy", "VolumeBindingMode", "AllowVolumeExpansion", "Age"),
         row=_class_row,
     ),
-    Rules(
+    UpdateWarningRules(
         group=GROUP,
         kind="CSIDriver",
+        warn=_driver_warnings,
+        warn_update=_driver_warnings,
         namespaced=False,
         update=_count_driver,
         unconditional_update=False,
@@ -275,6 +399,7 @@ RULES = (
         unconditional_update=False,
         default=filled(nothing),
         check=_check_node,
+        check_update=_check_node_update,
         columns=columns("Name", "Drivers:int", "Age"),
         row=lambda obj, now: [name_of(obj), len((obj.get("spec") or {}).get("drivers") or ()), age_of(obj, now)],
     ),
@@ -282,6 +407,7 @@ RULES = (
         group=GROUP,
         kind="CSIStorageCapacity",
         unconditional_update=False,
+        warn=_capacity_warnings,
         check=_check_capacity,
         check_update=_check_capacity_update,
     ),
@@ -292,6 +418,8 @@ RULES = (
         has_status=True,
         unconditional_update=False,
         check=_check_attachment,
+        check_new=_check_inline_volume,
+        check_status=_check_attachment_status,
         check_update=lambda new, old: fixed("spec", new.get("spec"), old.get("spec")),
         columns=(*columns("Name"), _ATTACHER, *columns("PV", "Node", "Attached:bool", "Age")),
         row=_attachment_row,

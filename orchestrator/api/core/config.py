@@ -6,6 +6,7 @@ import base64
 from typing import Any
 
 from orchestrator.api.cells import age_of, columns, name_and_age, name_of
+from orchestrator.api.kind_warnings import UpdateWarningRules
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, immutable, invalid, required, too_long
@@ -104,6 +105,16 @@ def _default_account(obj: Object) -> None:
             del secret[key]
 
 
+def _account_warnings(new: Object, old: Object | None = None) -> list[str]:
+    key = "kubernetes.io/enforce-mountable-secrets"
+    if key not in (new["metadata"].get("annotations") or ()) or (
+        old and key in (old["metadata"].get("annotations") or ())
+    ):
+        return []
+    text = "deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets"
+    return [f"metadata.annotations[{key}]: {text}"]
+
+
 RULES = (
     Rules(
         group="",
@@ -124,9 +135,11 @@ RULES = (
         columns=columns("Name", "Type", "Data", "Age"),
         row=_secret_row,
     ),
-    Rules(
+    UpdateWarningRules(
         group="",
         kind="ServiceAccount",
+        warn=_account_warnings,
+        warn_update=_account_warnings,
         default=_default_account,
         name_rule=dns_subdomain,
         columns=columns("Name", "Age"),

@@ -31,7 +31,7 @@ def _validate_address(address: Object, path: Path, errors: list[FieldError]) -> 
     errors.extend(address_errors(path.child("ip"), ip) or endpoint_errors(path.child("ip"), ip))
     for key, rule in (("hostname", dns_label), ("nodeName", dns_subdomain)):
         name = address.get(key)
-        if name:
+        if name is not None:
             errors.extend(invalid(path.child(key), name, text) for text in rule(name))
 
 

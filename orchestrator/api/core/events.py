@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 from orchestrator.api.cells import columns, name_of
@@ -9,11 +10,13 @@ from orchestrator.api.strategy import Rules, no_errors, no_update_errors
 from orchestrator.api.zeros import fill_object
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, immutable, invalid, required
-from orchestrator.apimachinery.names import dns_subdomain, path_segment
+from orchestrator.apimachinery.names import dns_subdomain, label_key, path_segment
 from orchestrator.apimachinery.tables import Column
 from orchestrator.apimachinery.timestamps import age
 
 _CLUSTER_NAMESPACES = ("", "default", "kube-system")
+MAX_WORD_BYTES = 128
+MAX_NOTE_BYTES = 1024
 
 
 def _regarding(obj: Object) -> Object:
@@ -21,41 +24,56 @@ def _regarding(obj: Object) -> Object:
 
 
 NORMAL_OR_WARNING = ("Normal", "Warning")
-UNSET = (("firstTimestamp", "firstTimestamp"), ("lastTimestamp", "lastTimestamp"), ("count", "count"))
+UNSET = ("firstTimestamp", "lastTimestamp", "count", "source")
+
+
+def _check_series(obj: Object) -> list[FieldError]:
+    series = obj.get("series")
+    if series is None:
+        return []
+    errors = [] if (series.get("count") or 0) >= 2 else [invalid("series.count", "", "should be at least 2")]
+    return errors if series.get("lastObservedTime") else [*errors, required("series.lastObservedTime")]
 
 
 def _check_new(obj: Object) -> list[FieldError]:
     """The additional checks of ``events.k8s.io`` for new events. ``obj`` has the field names of the core group."""
-    errors: list[FieldError] = []
+    errors = _check_series(obj)
     if not obj.get("eventTime"):
         errors.append(required("eventTime"))
     kind = obj.get("type") or ""
     if kind not in NORMAL_OR_WARNING:
         errors.append(invalid("type", "", f"has invalid value: {kind}"))
-    errors.extend(invalid(field, "", "needs to be unset") for key, field in UNSET if obj.get(key))
+    errors.extend(invalid(key, "", "needs to be unset") for key in UNSET if obj.get(key))
     return errors
 
 
-def _check_complete(obj: Object) -> list[FieldError]:
+def _check_complete(obj: Object, controller_field: str) -> list[FieldError]:
     """An event with ``eventTime`` must also name the controller, its instance, the action and the reason."""
     namespace = obj["metadata"].get("namespace", "")
     errors: list[FieldError] = []
     if not _regarding(obj).get("namespace") and namespace not in _CLUSTER_NAMESPACES:
         errors.append(invalid(Path("involvedObject", "namespace"), "", "does not match event.namespace"))
-    controller = obj.get("reportingComponent") or obj.get("reportingController")
+    controller = obj.get("reportingComponent") or obj.get("reportingController") or ""
     if not controller:
-        errors.append(required("reportingController"))
-    errors.extend(required(key) for key in ("reportingInstance", "action", "reason") if not obj.get(key))
+        errors.append(required(controller_field))
+    errors.extend(invalid(controller_field, controller, text) for text in label_key(controller))
+    for key in ("reportingInstance", "action", "reason"):
+        if not obj.get(key):
+            errors.append(required(key))
+        elif len(obj[key].encode()) > MAX_WORD_BYTES:
+            errors.append(invalid(key, "", f"can have at most {MAX_WORD_BYTES} characters"))
+    if len((obj.get("message") or obj.get("note") or "").encode()) > MAX_NOTE_BYTES:
+        errors.append(invalid("message", "", f"can have at most {MAX_NOTE_BYTES} characters"))
     return errors
 
 
-def _check(obj: Object) -> list[FieldError]:
+def _check(controller_field: str, obj: Object) -> list[FieldError]:
     if obj.get("eventTime"):
-        return _check_complete(obj)
+        return _check_complete(obj, controller_field)
     namespace = obj["metadata"].get("namespace", "")
     about = _regarding(obj).get("namespace") or ""
     path = Path("involvedObject", "namespace")
-    if not about and namespace not in _CLUSTER_NAMESPACES:
+    if not about and namespace not in ("", "default"):
         return [invalid(path, about, "does not match event.namespace")]
     if about and about != namespace:
         return [invalid(path, about, "does not match event.namespace")]
@@ -66,17 +84,17 @@ _FIXED = (
     *(("involvedObject", "regarding"), ("reason", "reason"), ("message", "note"), ("source", "deprecatedSource")),
     *(("firstTimestamp", "deprecatedFirstTimestamp"), ("lastTimestamp", "deprecatedLastTimestamp")),
     *(("count", "deprecatedCount"), ("type", "type"), ("eventTime", "eventTime"), ("action", "action")),
-    *(("related", "related"), ("reportingController", "reportingController")),
+    *(("related", "related"), ("reportingComponent", "reportingController")),
     ("reportingInstance", "reportingInstance"),
 )
 """The fields that ``events.k8s.io`` never changes, by their names in the core group and in its own."""
 
 
 def _check_update(new: Object, old: Object) -> list[FieldError]:
-    errors: list[FieldError] = []
+    errors = [] if new.get("series") == old.get("series") else _check_series(new)
     for core, own in _FIXED:
         after, before = (each.get(own) or each.get(core) for each in (new, old))
-        errors.extend(immutable(core, after, before))
+        errors.extend(immutable(own if core == "reportingComponent" else core, after, before))
     return errors
 
 
@@ -149,7 +167,7 @@ def _rules(group: str) -> Rules:
         name_rule=dns_subdomain if group else path_segment,
         create_on_update=True,
         default=_default,
-        check=_check,
+        check=partial(_check, "reportingController" if group else "reportingComponent"),
         check_new=_check_new if group else no_errors,
         check_update=_check_update if group else no_update_errors,
         own_fields=_fields,

@@ -7,15 +7,29 @@ from typing import Any
 
 from orchestrator.api.cells import NONE, age_of, columns, name_of
 from orchestrator.api.core.pod_defaults import canonicalize
-from orchestrator.api.strategy import Rules, filled
+from orchestrator.api.core.resource_names import resource_amount
+from orchestrator.api.kind_warnings import unusual_addresses
+from orchestrator.api.strategy import Rules
+from orchestrator.api.zeros import fill_object
 from orchestrator.apimachinery.addresses import network_errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, invalid, not_supported, required
+from orchestrator.apimachinery.field import (
+    ErrorType,
+    FieldError,
+    Path,
+    duplicate,
+    forbidden,
+    invalid,
+    not_supported,
+    required,
+)
 from orchestrator.apimachinery.names import label_key, label_value
 from orchestrator.apimachinery.quoting import quote
 
 _ROLE = "node-role.kubernetes.io/"
-_TAINTS = Path("spec", "taints")
+_TAINTS = Path("metadata", "taints")  # the path that upstream reports, although taints are in the spec
+MAX_FEATURE = 253
+_NETWORKS = Path("spec", "podCIDRs")
 _EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _UNKNOWN = "<unknown>"
 
@@ -41,15 +55,73 @@ def _initial(obj: Object) -> Object | None:
     return obj.get("status") or {}
 
 
+def _create(obj: Object) -> None:
+    _drop_disabled(obj, {})
+    obj["status"].pop("config", None)
+    fill_object(obj)
+
+
+def _drop_disabled(new: Object, old: Object) -> None:
+    """Drops the fields of a removed feature and of one behind a feature gate, unless the stored node has them."""
+    spec = new.get("spec") or {}
+    for key in ("configSource", "podPreemptionPolicy"):
+        if key in spec and key not in (old.get("spec") or ()):
+            del spec[key]
+
+
+def _drop_config(new: Object, old: Object) -> None:
+    if "config" in (new.get("status") or ()) and "config" not in (old.get("status") or ()):
+        del new["status"]["config"]
+
+
 def _check(obj: Object) -> list[FieldError]:
+    status = obj.get("status") or {}
+    errors = _check_taints(obj, _TAINTS) + _check_amounts(status, {})
+    swap = ((status.get("nodeInfo") or {}).get("swap") or {}).get("capacity")
+    if swap is not None and swap <= 0:
+        errors.append(invalid("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero"))
+    return errors + _check_features(status) + _check_networks((obj.get("spec") or {}).get("podCIDRs") or [])
+
+
+def _check_networks(networks: list[str]) -> list[FieldError]:
     errors: list[FieldError] = []
-    networks = (obj.get("spec") or {}).get("podCIDRs") or []
     for position, network in enumerate(networks):
-        errors.extend(network_errors(Path("spec", "podCIDRs").index(position), network))
+        errors.extend(network_errors(_NETWORKS.index(position), network))
     if len(networks) > 1 and len({":" in network for network in networks}) != len(networks):
         text = "may specify no more than one CIDR for each IP family"
         errors.append(invalid("spec.podCIDRs", networks, text))
-    return errors + _check_taints(obj, _TAINTS)
+    return errors
+
+
+def _check_amounts(status: Object, before: Object) -> list[FieldError]:
+    errors: list[FieldError] = []
+    for key in ("capacity", "allocatable"):
+        if status.get(key) != before.get(key):
+            for name, amount in (status.get(key) or {}).items():
+                errors.extend(resource_amount(name, amount, Path("status", key, name)))
+    return errors
+
+
+def _check_status(new: Object, old: Object) -> list[FieldError]:
+    """Validates only what changed, since most writes are heartbeats."""
+    status, before = new.get("status") or {}, old.get("status") or {}
+    errors = _check_amounts(status, before)
+    if status.get("declaredFeatures") != before.get("declaredFeatures"):
+        errors.extend(_check_features(status))
+    if (addresses := status.get("addresses") or []) != before.get("addresses"):
+        for position, each in enumerate(addresses):
+            if each in addresses[:position]:
+                errors.append(duplicate(Path("status", "addresses").index(position), each))
+    return errors
+
+
+def _warnings(obj: Object) -> list[str]:
+    spec, found = obj.get("spec") or {}, []
+    if "configSource" in spec:
+        found.append("spec.configSource: the feature is removed")
+    if spec.get("externalID"):
+        found.append("spec.externalID: this field is deprecated, and is unused by Kubernetes")
+    return [*found, *unusual_addresses(spec.get("podCIDRs"), _NETWORKS)]
 
 
 def _check_taints(obj: Object, path: Path) -> list[FieldError]:
@@ -59,13 +131,16 @@ def _check_taints(obj: Object, path: Path) -> list[FieldError]:
         place = path.index(position)
         key, value, effect = taint.get("key") or "", taint.get("value") or "", taint.get("effect") or ""
         errors.extend(invalid(place.child("key"), key, text) for text in label_key(key))
-        errors.extend(invalid(place.child("value"), value, text) for text in label_value(value))
+        if texts := label_value(value):
+            errors.append(invalid(place.child("value"), value, ";".join(texts)))
         if not effect:
             errors.append(required(place.child("effect")))
         elif effect not in _EFFECTS:
             errors.append(not_supported(place.child("effect"), effect, _EFFECTS))
         if (key, effect) in seen:
-            errors.append(duplicate(place, taint))
+            errors.append(
+                FieldError(ErrorType.DUPLICATE, str(place), taint, "taints must be unique by key and effect pair")
+            )
         seen.add((key, effect))
     return errors
 
@@ -77,12 +152,15 @@ _FEATURE_TEXT = (
 )
 
 
-def _check_features(new: Object, old: Object) -> list[FieldError]:
+def _check_features(status: Object) -> list[FieldError]:
     """The errors in the features that a kubelet declares: sorted names."""
-    names, path = (new.get("status") or {}).get("declaredFeatures") or (), Path("status", "declaredFeatures")
+    names, path = status.get("declaredFeatures") or (), Path("status", "declaredFeatures")
     errors: list[FieldError] = []
     for position, name in enumerate(names):
-        if not _is_feature(name):
+        if len(name) > MAX_FEATURE:
+            text = f"invalid feature name {quote(name)}: must be no more than {MAX_FEATURE} characters"
+            errors.append(invalid(path.index(position), name, text))
+        elif not _is_feature(name):
             errors.append(invalid(path.index(position), name, f"invalid feature name {quote(name)}: {_FEATURE_TEXT}"))
         if position and names[position - 1] == name:
             errors.append(duplicate(path.index(position), name))
@@ -94,6 +172,8 @@ def _check_features(new: Object, old: Object) -> list[FieldError]:
 def _check_update(new: Object, old: Object) -> list[FieldError]:
     new_spec, old_spec = new.get("spec") or {}, old.get("spec") or {}
     errors: list[FieldError] = []
+    if new_spec.get("podCIDRs") != old_spec.get("podCIDRs"):
+        errors.extend(_check_networks(new_spec.get("podCIDRs") or []))
     if old_spec.get("podCIDRs") and new_spec.get("podCIDRs") != old_spec["podCIDRs"]:
         text = 'node updates may not change podCIDR except from "" to valid'
         errors.append(forbidden("spec.podCIDRs", text))
@@ -101,7 +181,10 @@ def _check_update(new: Object, old: Object) -> list[FieldError]:
     if was and provider != was:
         text = f"field cannot be {'modified' if provider else 'cleared'} once set"
         errors.append(invalid("spec.providerID", None, text))
-    return errors + _check_taints(new, Path("metadata", "taints"))  # upstream reports this wrong path for updates
+    errors.extend(_check_taints(new, _TAINTS))
+    if new_spec.get("externalID") != old_spec.get("externalID"):
+        errors.append(forbidden("spec.externalID", "may not be updated"))
+    return errors
 
 
 def node_roles(obj: Object) -> list[str]:
@@ -158,11 +241,14 @@ RULES = (
         namespaced=False,
         has_status=True,
         initial_status=_initial,
-        create=filled(lambda _obj: None),
+        create=_create,
+        update=_drop_disabled,
+        status=_drop_config,
+        warn=_warnings,
         default=_default,
         check_new=_check,
         check_update=_check_update,
-        check_status=_check_features,
+        check_status=_check_status,
         own_fields=lambda obj: {
             "spec.unschedulable": "true" if (obj.get("spec") or {}).get("unschedulable") else "false"
         },

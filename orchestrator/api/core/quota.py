@@ -13,6 +13,7 @@ from orchestrator.api.core.resource_names import (
     resource_amount,
     resource_name,
 )
+from orchestrator.api.kind_warnings import UpdateWarningRules
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, immutable, invalid, required
@@ -216,12 +217,25 @@ def _quota_row(obj: Object, now: float) -> list[Any]:
     return [name_of(obj), ", ".join(requests), ", ".join(limits), age_of(obj, now)]
 
 
+def _quota_warnings(obj: Object) -> list[str]:
+    """Warns about a quota of requests above the quota of limits."""
+    hard, found = (obj.get("spec") or {}).get("hard") or {}, []
+    for name in ("cpu", "memory", "storage", "ephemeral-storage"):
+        request, limit = f"requests.{name}", f"limits.{name}"
+        if request not in hard and name in ("cpu", "memory"):
+            request = name
+        if request in hard and limit in hard and compare(hard[request], hard[limit]) > 0:
+            found.append(f"ResourceQuota {request} ({hard[request]}) should be less than {limit} ({hard[limit]})")
+    return found
+
+
 RULES = (
-    Rules(
+    UpdateWarningRules(
         group="",
         kind="ResourceQuota",
         has_status=True,
         default=default_quota,
+        warn=_quota_warnings,
         check=_check_quota,
         check_update=_check_quota_update,
         check_status=_check_quota_status,

@@ -11,11 +11,14 @@ from orchestrator.api.core.service_validation import (
     validate_service_update,
 )
 from orchestrator.api.core.warnings import service_warnings
+from orchestrator.api.kind_warnings import unusual_address, unusual_addresses
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import Path
 from orchestrator.apimachinery.names import dns_label
 
 AFFINITY_SECONDS = 10_800
+_OLD_HINTS = "service.kubernetes.io/topology-aware-hints"
 
 
 def default_service(service: Object) -> None:
@@ -30,7 +33,7 @@ def default_service(service: Object) -> None:
             port["targetPort"] = port.get("port", 0)
     if is_reachable(spec) and not spec.get("externalTrafficPolicy"):
         spec["externalTrafficPolicy"] = "Cluster"
-    if not spec.get("internalTrafficPolicy") and kind in ("NodePort", "LoadBalancer", "ClusterIP"):
+    if spec.get("internalTrafficPolicy") is None and kind in ("NodePort", "LoadBalancer", "ClusterIP"):
         spec["internalTrafficPolicy"] = "Cluster"
     if kind == "LoadBalancer":
         spec.setdefault("allocateLoadBalancerNodePorts", True)
@@ -54,10 +57,30 @@ def _default_affinity(spec: Object) -> None:
             spec["sessionAffinityConfig"] = {"clientIP": {"timeoutSeconds": AFFINITY_SECONDS}}
 
 
+def _drop_traffic_policy(service: Object) -> None:
+    """An ExternalName Service has no internal traffic. An unknown policy stays, so that validation refuses it."""
+    spec = service.get("spec") or {}
+    if spec.get("type") == "ExternalName" and spec.get("internalTrafficPolicy") in ("Cluster", "Local"):
+        del spec["internalTrafficPolicy"]
+
+
+def _service_warnings(service: Object) -> list[str]:
+    spec, found = service.get("spec") or {}, []
+    if _OLD_HINTS in (service["metadata"].get("annotations") or ()):
+        found.append(f"annotation {_OLD_HINTS} is deprecated, please use service.kubernetes.io/topology-mode instead")
+    for key in ("clusterIPs", "externalIPs", "loadBalancerSourceRanges"):
+        found.extend(unusual_addresses(spec.get(key), Path("spec", key)))
+    found.extend(unusual_address(spec.get("loadBalancerIP") or "", Path("spec", "loadBalancerIP")))
+    return found + service_warnings(service)
+
+
 def _update_service(new: Object, old: Object) -> None:
     """Keeps the allocated addresses if the client leaves them out."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     _drop_of_type(spec, before)
+    _drop_traffic_policy(new)
+    if spec.get("type") != "LoadBalancer" and (new.get("status") or {}).get("loadBalancer"):
+        new["status"] = new["status"] | {"loadBalancer": {}}
     if "ExternalName" in (spec.get("type"), before.get("type")):
         return
     if before.get("clusterIP") and not spec.get("clusterIP") and not spec.get("clusterIPs"):
@@ -75,7 +98,8 @@ def _update_service(new: Object, old: Object) -> None:
 def _drop_of_type(spec: Object, before: Object) -> None:
     """After a change of type, removes fields of the old type that the client did not change."""
     kind, was = spec.get("type"), before.get("type")
-    if not is_reachable(spec) and spec.get("externalTrafficPolicy") == before.get("externalTrafficPolicy"):
+    same_policy = spec.get("externalTrafficPolicy") == before.get("externalTrafficPolicy")
+    if same_policy and not is_reachable(spec):
         spec.pop("externalTrafficPolicy", None)
     if kind == was:
         return
@@ -93,7 +117,7 @@ def _drop_of_type(spec: Object, before: Object) -> None:
 
 def _drop_node_ports(spec: Object, before: Object) -> None:
     ports = {port.get("nodePort") for port in spec.get("ports") or ()}
-    if ports == {port.get("nodePort") for port in before.get("ports") or ()}:
+    if ports - {None} <= {port.get("nodePort") for port in before.get("ports") or ()}:
         for port in spec.get("ports") or ():
             port.pop("nodePort", None)
 
@@ -118,12 +142,13 @@ RULES = (
         has_status=True,
         create_on_update=True,
         default=default_service,
+        create=_drop_traffic_policy,
         update=_update_service,
         status=lambda new, old: _default_address_mode(new),
         check=validate_service,
         check_update=validate_service_update,
         check_status=validate_service_status,
-        warn=service_warnings,
+        warn=_service_warnings,
         own_fields=_service_fields,
         columns=SERVICE_COLUMNS,
         row=service_row,

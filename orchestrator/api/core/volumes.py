@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from posixpath import normpath
 from typing import Any
 
 from orchestrator.api.cells import UNSET, age_of, columns, name_of
 from orchestrator.api.core.claim_validation import check_claim_spec, check_modes
+from orchestrator.api.core.persistent_sources import source_errors, sources_of
 from orchestrator.api.core.placement_validation import validate_node_selector
 from orchestrator.api.core.pod_defaults import canonicalize, default_claim_spec
 from orchestrator.api.core.resource_names import is_native
+from orchestrator.api.core.volume_warnings import claim_warnings, volume_warnings
 from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.api.zeros import fill_status
 from orchestrator.apimachinery.encoded import Object
@@ -27,18 +30,14 @@ from orchestrator.apimachinery.quantity import Quantity, QuantityError, canonica
 
 _MODE_NAMES = {"ReadWriteOnce": "RWO", "ReadOnlyMany": "ROX", "ReadWriteMany": "RWX", "ReadWriteOncePod": "RWOP"}
 _CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
-_SOURCES = (
-    *("hostPath", "gcePersistentDisk", "awsElasticBlockStore", "glusterfs", "flocker", "nfs", "rbd", "quobyte"),
-    *("cephfs", "iscsi", "cinder", "fc", "flexVolume", "azureFile", "vsphereVolume", "photonPersistentDisk"),
-    *("portworxVolume", "azureDisk", "scaleIO", "local", "storageos", "csi"),
-)
-"""The volume sources in validation order. If a volume sets several, all but the first are refused."""
 _RESIZES = (
     *("ControllerResizeInProgress", "ControllerResizeInfeasible"),
     *("NodeResizeInProgress", "NodeResizeInfeasible", "NodeResizePending"),
 )
 _RECLAIM = ("Delete", "Recycle", "Retain")
 _SPEC = Path("spec")
+_DATA_SOURCES = ("dataSource", "dataSourceRef")
+_ATTRIBUTES = "volumeAttributesClassName"
 
 
 def default_volume(obj: Object) -> None:
@@ -47,20 +46,21 @@ def default_volume(obj: Object) -> None:
         spec["persistentVolumeReclaimPolicy"] = "Retain"
     if not spec.get("volumeMode"):
         spec["volumeMode"] = "Filesystem"
-    host = spec.get("hostPath")
-    if host is not None:
-        host.setdefault("type", "")
+    spec.update(sources_of(spec))
     canonicalize(spec.get("capacity"))
 
 
 def default_claim(obj: Object) -> None:
     default_claim_spec(obj.setdefault("spec", {}))
     _normalize_data_source(obj["spec"])
+    for key in _DATA_SOURCES:
+        if key in obj["spec"]:
+            obj["spec"][key].setdefault("apiGroup", None)
 
 
 def _normalize_data_source(spec: Object) -> None:
     """Copies ``dataSource`` to its successor ``dataSourceRef``, or back, if only one of them is set."""
-    for key in ("dataSource", "dataSourceRef"):
+    for key in _DATA_SOURCES:
         if spec.get(key) == {}:
             del spec[key]
     if (spec.get("dataSourceRef") or {}).get("namespace"):
@@ -103,6 +103,21 @@ def _check_claim_update(new: Object, old: Object) -> list[FieldError]:
         text = "field can not be less than status.capacity"
         errors.append(forbidden("spec.resources.requests.storage", text))
     errors.extend(immutable("volumeMode", new_spec.get("volumeMode"), old_spec.get("volumeMode")))
+    return errors + _check_claim_classes(new, old)
+
+
+def _check_claim_classes(new: Object, old: Object) -> list[FieldError]:
+    """The class annotation may only give way to the field. An attributes class in effect cannot be removed."""
+    spec, before, errors = new.get("spec") or {}, old.get("spec") or {}, []
+    named, was = ((each["metadata"].get("annotations") or {}).get(_CLASS_ANNOTATION) or "" for each in (new, old))
+    moved = not named and "storageClassName" not in before and spec.get("storageClassName") == was
+    if named != was and not moved:
+        errors.append(invalid(f"metadata.annotations.{_CLASS_ANNOTATION}", named, IMMUTABLE))
+    wanted, in_effect = spec.get(_ATTRIBUTES), "currentVolumeAttributesClassName" in (old.get("status") or ())
+    if in_effect and not wanted and wanted != before.get(_ATTRIBUTES):
+        value = "nil" if wanted is None else "empty string"
+        text = f"update to {value} is forbidden when status.currentVolumeAttributesClassName is not nil"
+        errors.append(forbidden(_SPEC.child(_ATTRIBUTES), text))
     return errors
 
 
@@ -149,6 +164,7 @@ def _fixed(spec: Object, bound: bool) -> Object:
         resources["requests"] = {
             key: value for key, value in (resources.get("requests") or {}).items() if key != "storage"
         }
+    copy.update({key: _set(spec[key]) for key in _DATA_SOURCES if spec.get(key)})
     copy["resources"] = {key: value for key, value in resources.items() if value}
     return copy
 
@@ -170,26 +186,46 @@ def _check_volume(obj: Object) -> list[FieldError]:
     policy = spec.get("persistentVolumeReclaimPolicy")
     if policy not in _RECLAIM:
         errors.append(not_supported(_SPEC.child("persistentVolumeReclaimPolicy"), policy, _RECLAIM))
-    errors.extend(_check_source(spec))
+    errors.extend(_check_use(spec))
     return errors
 
 
-def _check_source(spec: Object) -> list[FieldError]:
-    sources = [key for key in _SOURCES if spec.get(key) is not None]
-    errors = [forbidden(_SPEC.child(key), "may not specify more than 1 volume type") for key in sources[1:]]
-    if not sources:
-        errors.append(required(_SPEC, "must specify a volume type"))
-    elif sources[0] == "local" and not spec.get("nodeAffinity"):
+def _check_use(spec: Object) -> list[FieldError]:
+    """Validates where and how the volume can be used."""
+    errors = _check_affinity(spec.get("nodeAffinity"))
+    if next(iter(sources_of(spec)), "") == "local" and "nodeAffinity" not in spec:
         errors.append(required(_SPEC.child("nodeAffinity"), "Local volume requires node affinity"))
-    errors.extend(_check_affinity(spec.get("nodeAffinity")))
-    host = spec.get("hostPath")
-    if host is not None and not host.get("path"):
-        errors.append(required(_SPEC.child("hostPath", "path")))
     name = spec.get("storageClassName")
     if name:
         errors.extend(invalid(_SPEC.child("storageClassName"), name, text) for text in dns_subdomain(name))
     if spec.get("volumeMode") not in (None, "Block", "Filesystem"):
         errors.append(not_supported(_SPEC.child("volumeMode"), spec["volumeMode"], ("Block", "Filesystem")))
+    return errors
+
+
+def _check_new_volume(obj: Object) -> list[FieldError]:
+    """The source is immutable, so it is validated once: a volume that an earlier release accepted can still bind."""
+    spec = obj.get("spec") or {}
+    return source_errors(spec, _SPEC) + _check_recycling(spec) + _check_attributes(spec)
+
+
+def _check_recycling(spec: Object) -> list[FieldError]:
+    folder = (spec.get("hostPath") or {}).get("path") or ""
+    is_root = folder.startswith("/") and not normpath(folder).strip("/")
+    if is_root and spec.get("persistentVolumeReclaimPolicy") == "Recycle":
+        return [forbidden("spec.persistentVolumeReclaimPolicy", "may not be 'recycle' for a hostPath mount of '/'")]
+    return []
+
+
+def _check_attributes(spec: Object) -> list[FieldError]:
+    name, path = spec.get(_ATTRIBUTES), _SPEC.child(_ATTRIBUTES)
+    if name is None:
+        return []
+    errors = [invalid(path, name, text) for text in dns_subdomain(name)]
+    if not name:
+        errors = [required(path, "an empty string is disallowed")]
+    if "csi" not in spec:
+        errors.append(required(_SPEC.child("csi"), f"has to be specified when using {_ATTRIBUTES}"))
     return errors
 
 
@@ -204,9 +240,16 @@ def _check_affinity(affinity: Object | None) -> list[FieldError]:
 
 def _check_volume_update(new: Object, old: Object) -> list[FieldError]:
     new_spec, old_spec = new.get("spec") or {}, old.get("spec") or {}
-    before = {key: value for key, value in old_spec.items() if key in _SOURCES}
-    after = {key: value for key, value in new_spec.items() if key in _SOURCES}
-    errors: list[FieldError] = []
+    before, after = sources_of(old_spec), sources_of(new_spec)
+    if "csi" in before and "csi" in after and "controllerExpandSecretRef" not in before["csi"]:
+        after["csi"].pop("controllerExpandSecretRef", None)  # it may be added later
+    errors = source_errors(new_spec, _SPEC) if before != sources_of(new_spec) else []
+    if new_spec.get("persistentVolumeReclaimPolicy") != old_spec.get("persistentVolumeReclaimPolicy"):
+        errors.extend(_check_recycling(new_spec))
+    if _ATTRIBUTES in old_spec and _ATTRIBUTES not in new_spec:
+        errors.append(forbidden(_SPEC.child(_ATTRIBUTES), "update from non-nil value to nil is forbidden"))
+    elif new_spec.get(_ATTRIBUTES) != old_spec.get(_ATTRIBUTES):
+        errors.extend(_check_attributes(new_spec))
     if before != after:
         errors.append(
             forbidden("spec.persistentvolumesource", "spec.persistentvolumesource is immutable after creation")
@@ -285,7 +328,9 @@ RULES = (
         initial_status=lambda _obj: {"phase": "Pending"},
         default=default_volume,
         complete=_complete_phase,
+        warn=volume_warnings,
         check=_check_volume,
+        check_new=_check_new_volume,
         check_update=_check_volume_update,
         columns=columns(
             "Name",
@@ -309,6 +354,7 @@ RULES = (
         initial_status=lambda _obj: {"phase": "Pending"},
         default=default_claim,
         complete=_complete_phase,
+        warn=claim_warnings,
         check=_check_claim,
         check_update=_check_claim_update,
         check_status=_check_claim_status,

@@ -1,0 +1,121 @@
+"""Defaults, errors, warnings and table cells of the kinds other than pods and workloads, as in Kubernetes 1.37."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from orchestrator.api.rules import rules
+from orchestrator.api.schema import schema
+from orchestrator.api.strategy import Rules
+from orchestrator.apimachinery.copying import deep
+from orchestrator.apimachinery.field import FieldError
+from tests.api.making import NOW, make
+
+Body = dict[str, Any]
+VOLUME = {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"]}
+CLAIM = {"resources": {"requests": {"storage": "1Gi"}}, "accessModes": ["ReadWriteOnce"]}
+EXTERNAL = {"type": "ExternalName", "externalName": "example.com"}
+TOKENS = {"spec": {"tokenRequests": [{"audience": "a"}]}}
+
+
+def made(kind: str, body: Body) -> tuple[Rules, Body, list[FieldError]]:
+    resource = next(each for each in schema().resources if each.kind == kind)
+    return rules(resource.group, kind), *make({"metadata": {"name": "a"}, **body}, resource.api_version, kind)
+
+
+def slice_of(**endpoint: Any) -> Body:
+    return {"addressType": "IPv4", "endpoints": [{"addresses": ["192.0.2.1"], **endpoint}]}
+
+
+@pytest.mark.parametrize(
+    ("kind", "body", "fields"),
+    [
+        ("Lease", {"spec": {"holderIdentity": ""}}, []),
+        ("Node", {"status": {"capacity": {"pods": "1500m"}}}, ["status.capacity.pods", "status.allocatable.pods"]),
+        ("EndpointSlice", slice_of(nodeName="A"), ["endpoints[0].nodeName"]),
+        ("EndpointSlice", slice_of(hints={"forZones": [{"name": "a"}] * 2}), ["endpoints[0].hints.forZones[1].name"]),
+        (
+            "CSIDriver",
+            {"spec": {"tokenRequests": [{"expirationSeconds": 5}]}},
+            ["spec.tokenRequests[0].expirationSeconds"],
+        ),
+        ("PersistentVolume", {"spec": VOLUME | {"nfs": {"path": "x"}}}, ["spec.nfs.server", "spec.nfs.path"]),
+        ("PersistentVolume", {"spec": VOLUME | {"csi": {"driver": "a"}}}, ["spec.csi.volumeHandle"]),
+        ("PersistentVolume", {"spec": VOLUME | {"hostPath": {"path": "/a/../b"}}}, ["spec.hostPath.path"]),
+        ("PersistentVolume", {"spec": VOLUME | {"fc": {"targetWWNs": ["a"]}}}, ["spec.fc.lun"]),
+    ],
+)
+def test_a_new_object_is_refused_for_these_fields(kind: str, body: Body, fields: list[str]) -> None:
+    assert [each.field for each in made(kind, body)[2]] == fields
+
+
+@pytest.mark.parametrize(
+    ("kind", "body", "start"),
+    [
+        ("Node", {"spec": {"externalID": "x"}}, "spec.externalID: this field is deprecated"),
+        ("Node", {"spec": {"podCIDR": "2001:DB8::/64"}}, 'spec.podCIDRs[0]: IPv6 CIDR value "2001:DB8::/64" should'),
+        ("CSIDriver", TOKENS, "spec.serviceAccountTokenInSecrets is unset"),
+        ("ResourceQuota", {"spec": {"hard": {"cpu": "2", "limits.cpu": "1"}}}, "ResourceQuota cpu (2) should be less"),
+        ("PersistentVolume", {"spec": {"persistentVolumeReclaimPolicy": "Recycle"}}, "spec.persistentVolumeReclaim"),
+    ],
+)
+def test_a_new_object_has_this_warning(kind: str, body: Body, start: str) -> None:
+    its, obj, _ = made(kind, body)
+    assert [each[: len(start)] for each in its.warnings(obj, None)] == [start]
+
+
+def test_unchanged_token_requests_cause_no_warning() -> None:
+    its, obj, _ = made("CSIDriver", TOKENS)
+    assert its.warnings(obj, obj) == []
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec", "key"),
+    [
+        ("Service", EXTERNAL | {"internalTrafficPolicy": "Local"}, "internalTrafficPolicy"),
+        ("Node", {"podPreemptionPolicy": {"disableResizePreemption": ["a"]}}, "podPreemptionPolicy"),
+        ("ResourceSlice", {"skipNodeOperations": ["*"]}, "skipNodeOperations"),
+    ],
+)
+def test_a_field_without_effect_is_dropped(kind: str, spec: Body, key: str) -> None:
+    assert key not in made(kind, {"spec": spec})[1]["spec"]
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec"),
+    [
+        ("PersistentVolume", VOLUME | {"rbd": {"image": "without-monitors"}}),
+        (
+            "PersistentVolumeClaim",
+            CLAIM | {key: {"kind": "PersistentVolumeClaim", "name": "b"} for key in ("dataSource", "dataSourceRef")},
+        ),
+    ],
+)
+def test_an_object_stored_without_todays_defaults_can_be_updated(kind: str, spec: Body) -> None:
+    its, new, _ = made(kind, {"spec": spec})
+    old = deep(new) | {"spec": new["spec"] | spec}
+    assert old["spec"] != new["spec"]
+    assert its.validate_update(new, old) == []
+
+
+def test_a_service_that_is_no_load_balancer_any_more_loses_its_address() -> None:
+    its, old, _ = made("Service", {"spec": {"type": "LoadBalancer", "ports": [{"port": 80}]}})
+    old["status"] = {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}
+    new = made("Service", {"spec": {"ports": [{"port": 80}]}})[1]
+    its.prepare_update(new, old)
+    assert (new["status"], len(old["status"]["loadBalancer"]["ingress"])) == ({"loadBalancer": {}}, 1)
+
+
+@pytest.mark.parametrize(
+    ("kind", "body", "cells"),
+    [
+        ("IPAddress", {"spec": {"parentRef": {"group": "g", "resource": "Rs", "name": "n"}}}, ["rs.g/n"]),
+        ("EndpointSlice", slice_of() | {"ports": [{"name": "web"}]}, ["IPv4", "web"]),
+        ("DeviceTaintRule", {"spec": {"taint": {"key": "k", "effect": "NoExecute"}}}, ["k", "", "NoExecute"]),
+    ],
+)
+def test_a_row_has_these_cells_after_the_name(kind: str, body: Body, cells: list[str]) -> None:
+    its, obj, _ = made(kind, body)
+    assert its.row(obj, NOW)[1 : 1 + len(cells)] == cells
