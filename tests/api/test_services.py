@@ -83,7 +83,8 @@ def test_a_traffic_policy_goes_with_the_external_addresses() -> None:
 )
 def test_endpoints(subset: dict[str, Any], text: str) -> None:
     body = {"metadata": {"name": "x"}, "subsets": [subset]}
-    assert [str(error) for error in make(body, "v1", "Endpoints")[1]] == [text]
+    again = [text.partition(", (e.g.")[0]] if "valid IP address" in text else []  # upstream parses an address twice
+    assert [str(error) for error in make(body, "v1", "Endpoints")[1]] == [text, *again]
 
 
 def test_an_address_of_a_load_balancer_gets_its_mode_with_the_status() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.apimachinery.addresses import address_errors, endpoint_errors
+from orchestrator.apimachinery.addresses import ADDRESS_TEXT, address_errors, endpoint_errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported, required
 from orchestrator.apimachinery.names import dns_label, dns_subdomain, label_key, port_number
@@ -28,7 +28,11 @@ def validate_endpoints(obj: Object) -> list[FieldError]:
 
 def _validate_address(address: Object, path: Path, errors: list[FieldError]) -> None:
     ip = address.get("ip") or ""
-    errors.extend(address_errors(path.child("ip"), ip) or endpoint_errors(path.child("ip"), ip))
+    place = path.child("ip")
+    if found := address_errors(place, ip) or endpoint_errors(place, ip):
+        errors.extend(found)
+        if found[0].detail == ADDRESS_TEXT:  # upstream parses the address twice, and reports both failures
+            errors.append(invalid(place, ip, "must be a valid IP address"))
     for key, rule in (("hostname", dns_label), ("nodeName", dns_subdomain)):
         name = address.get(key)
         if name is not None:

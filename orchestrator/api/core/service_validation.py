@@ -80,13 +80,12 @@ def _validate_traffic(spec: Object, errors: list[FieldError]) -> None:
     if outer and not is_reachable(spec):
         text = "may only be set for externally-accessible services"
         errors.append(invalid(_SPEC.child("externalTrafficPolicy"), outer, text))
-    for key, values in (
-        ("externalTrafficPolicy", _POLICIES),
-        ("internalTrafficPolicy", _POLICIES),
-        ("trafficDistribution", _DISTRIBUTIONS),
-    ):
-        if spec.get(key) and spec[key] not in values:
-            errors.append(not_supported(_SPEC.child(key), spec[key], values))
+    elif outer and outer not in _POLICIES:
+        errors.append(not_supported(_SPEC.child("externalTrafficPolicy"), outer, _POLICIES))
+    if (inner := spec.get("internalTrafficPolicy")) is not None and inner not in _POLICIES:
+        errors.append(not_supported(_SPEC.child("internalTrafficPolicy"), inner, _POLICIES))
+    if (distribution := spec.get("trafficDistribution")) and distribution not in _DISTRIBUTIONS:
+        errors.append(not_supported(_SPEC.child("trafficDistribution"), distribution, _DISTRIBUTIONS))
     if spec.get("healthCheckNodePort") and (spec.get("type"), outer) != ("LoadBalancer", "Local"):
         text = "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'"
         errors.append(invalid(_SPEC.child("healthCheckNodePort"), spec["healthCheckNodePort"], text))
