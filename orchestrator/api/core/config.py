@@ -6,6 +6,7 @@ import base64
 from typing import Any
 
 from orchestrator.api.cells import age_of, columns, name_and_age, name_of
+from orchestrator.api.kind_warnings import UpdateWarningRules
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, immutable, invalid, required, too_long
@@ -97,11 +98,21 @@ def _secret_row(obj: Object, now: float) -> list[Any]:
     return [name_of(obj), obj.get("type", ""), len(obj.get("data") or ()), age_of(obj, now)]
 
 
-def _default_account(obj: Object) -> None:
+def _keep_secret_names(obj: Object) -> None:
     """Removes everything but the name from the references to Secrets."""
     for secret in obj.get("secrets") or ():
         for key in [key for key in secret if key != "name"]:
             del secret[key]
+
+
+def _account_warnings(new: Object, old: Object | None = None) -> list[str]:
+    key = "kubernetes.io/enforce-mountable-secrets"
+    if key not in (new["metadata"].get("annotations") or ()) or (
+        old and key in (old["metadata"].get("annotations") or ())
+    ):
+        return []
+    text = "deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets"
+    return [f"metadata.annotations[{key}]: {text}"]
 
 
 RULES = (
@@ -124,10 +135,13 @@ RULES = (
         columns=columns("Name", "Type", "Data", "Age"),
         row=_secret_row,
     ),
-    Rules(
+    UpdateWarningRules(
         group="",
         kind="ServiceAccount",
-        default=_default_account,
+        warn=_account_warnings,
+        warn_update=_account_warnings,
+        create=_keep_secret_names,
+        update=lambda new, old: _keep_secret_names(new),
         name_rule=dns_subdomain,
         columns=columns("Name", "Age"),
         row=name_and_age,
