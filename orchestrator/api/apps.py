@@ -7,6 +7,7 @@ from typing import Any
 
 from orchestrator.api.cells import NONE, age_of, columns, container_cells, labels_text, name_of, template_cells
 from orchestrator.api.core.disabled_fields import OF_WORKLOAD
+from orchestrator.api.core.pod_claim_templates import check_claim_template
 from orchestrator.api.core.pod_defaults import default_claim_spec, default_template
 from orchestrator.api.core.pod_validation import validate_template
 from orchestrator.api.core.volume_warnings import claim_fractions
@@ -20,6 +21,7 @@ from orchestrator.api.counts import (
     selector_of_template,
 )
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
+from orchestrator.api.workload_rules import WorkloadRules
 from orchestrator.api.workload_status import (
     check_daemon_set_status,
     check_deployment_status,
@@ -155,17 +157,15 @@ def _check_template(spec: Object, kind: str = "ReplicaSet") -> list[FieldError]:
     return validate_template(spec.get("template") or {}, _SPEC.child("template"), kind)
 
 
-def _with_claims(spec: Object) -> Object:
-    """``spec`` with the volumes of ``volumeClaimTemplates`` added to its pod template, since containers may mount
-    them."""
+def _as_controlled(spec: Object) -> Object:
+    """A StatefulSet's ``spec`` with its pod template as the controller uses it: it sets the host name and the
+    subdomain itself, and each claim template replaces the volume of its name."""
     template = spec.get("template") or {}
-    pod = template.get("spec") or {}
-    names = [(claim.get("metadata") or {}).get("name") for claim in spec.get("volumeClaimTemplates") or ()]
-    held = {volume.get("name") for volume in pod.get("volumes") or ()}
-    claimed = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in names if name not in held]
-    if not claimed:
-        return spec
-    return {**spec, "template": {**template, "spec": {**pod, "volumes": [*(pod.get("volumes") or ()), *claimed]}}}
+    pod = {key: value for key, value in (template.get("spec") or {}).items() if key not in ("hostname", "subdomain")}
+    names = dict.fromkeys((claim.get("metadata") or {}).get("name") for claim in spec.get("volumeClaimTemplates") or ())
+    claimed = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in names]
+    pod["volumes"] = claimed + [volume for volume in pod.get("volumes") or () if volume.get("name") not in names]
+    return {**spec, "template": {**template, "spec": pod}}
 
 
 def _check_selected(spec: Object, kind: str) -> list[FieldError]:
@@ -272,6 +272,8 @@ def check_stateful_set(obj: Object) -> list[FieldError]:
         if retention.get(key) not in ("Retain", "Delete"):
             path = _SPEC.child("persistentVolumeClaimRetentionPolicy", key)
             errors.append(not_supported(path, retention.get(key), ("Retain", "Delete")))
+    for position, claim in enumerate(spec.get("volumeClaimTemplates") or ()):
+        errors.extend(check_claim_template(claim, _SPEC.child("volumeClaimTemplates").index(position)))
     errors.extend(not_negative(spec, _SPEC, "replicas", "minReadySeconds"))
     if (spec.get("ordinals") or {}).get("start", 0) < 0:
         errors.extend(not_negative(spec["ordinals"], _SPEC.child("ordinals"), "start"))
@@ -279,7 +281,7 @@ def check_stateful_set(obj: Object) -> list[FieldError]:
         errors.extend(invalid(_SPEC.child("serviceName"), name, text) for text in dns_label(name))
     errors.extend(selector_of_template(spec, "statefulset", _SPEC, unusable=""))
     if not is_unusable(spec.get("selector")):
-        errors.extend(_check_template(_with_claims(spec), "StatefulSet"))
+        errors.extend(_check_template(_as_controlled(spec), "StatefulSet"))
     return errors
 
 
@@ -317,7 +319,9 @@ def _selector_fixed(new: Object, old: Object) -> list[FieldError]:
 
 
 def _check_data(obj: Object) -> list[FieldError]:
-    return [] if obj.get("data") is not None else [required("data", "data is mandatory")]
+    if obj.get("data") is None:
+        return [required("data", "data is mandatory")]
+    return [] if isinstance(obj["data"], dict) else [required("data", "data must be a valid JSON object")]
 
 
 def _check_revision_update(new: Object, old: Object) -> list[FieldError]:
@@ -388,13 +392,13 @@ def _revision_row(obj: Object, now: float) -> list[Any]:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _DaemonSetRules(Rules):
+class _DaemonSetRules(WorkloadRules):
     def is_news(self, new: Object, old: Object | None) -> bool:
         return old is None or bool(new["spec"].get("template") != old["spec"].get("template"))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _StatefulSetRules(Rules):
+class _StatefulSetRules(WorkloadRules):
     def warnings(self, new: Object, old: Object | None) -> list[str]:
         """Every write repeats the warnings that are not about the pod template."""
         found, spec = Rules.warnings(self, new, old), new["spec"]
@@ -410,7 +414,7 @@ class _StatefulSetRules(Rules):
 _WIDE = ("Containers*", "Images*", "Selector*")
 
 RULES = (
-    Rules(
+    WorkloadRules(
         group="apps",
         kind="Deployment",
         has_status=True,
@@ -426,7 +430,7 @@ RULES = (
         columns=columns("Name", "Ready", "Up-to-date", "Available", "Age", *_WIDE),
         row=_deployment_row,
     ),
-    Rules(
+    WorkloadRules(
         group="apps",
         kind="ReplicaSet",
         has_status=True,
@@ -488,6 +492,7 @@ RULES = (
     Rules(
         group="apps",
         kind="ControllerRevision",
+        default=lambda obj: setdefault(obj, "revision", 0),
         check=lambda obj: not_negative(obj, Path(), "revision"),
         check_new=_check_data,
         check_update=_check_revision_update,

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 from orchestrator.api.cells import NONE, UNSET, age_of, columns, name_of
 from orchestrator.api.counts import NEGATIVE
-from orchestrator.api.strategy import Rules, setdefault, spec_changed
+from orchestrator.api.strategy import setdefault, spec_changed
+from orchestrator.api.workload_rules import WorkloadRules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
 from orchestrator.apimachinery.names import path_segment
@@ -85,6 +87,11 @@ def _check_target(reference: Object, path: Path) -> list[FieldError]:
     version = reference.get("apiVersion") or ""
     if not version.rpartition("/")[0] and reference.get("kind") != "ReplicationController":
         errors.append(invalid(path.child("apiVersion"), version, "apiVersion must specify API group"))
+    return errors + _check_names(reference, path)
+
+
+def _check_names(reference: Object, path: Path) -> list[FieldError]:
+    errors: list[FieldError] = []
     for key in ("kind", "name"):
         value = reference.get(key)
         if not value:
@@ -98,28 +105,67 @@ _TARGETS = ("Utilization", "Value", "AverageValue")
 
 
 def _check_metric(metric: Object, path: Path, errors: list[FieldError]) -> None:
+    """Of several sources, only the first is validated, whichever the type names."""
     kind = metric.get("type")
+    present = [key for key in _SOURCE_CHECKS if metric.get(key) is not None]
     if not kind:
         errors.append(required(path.child("type"), "must specify a metric source type"))
     elif kind not in _SOURCES:
         errors.append(not_supported(path.child("type"), kind, sorted(_SOURCES)))
-    elif metric.get(_SOURCES[kind]) is None:
+    elif _SOURCES[kind] not in present:
         text = "must populate information for the given metric source"
         errors.append(required(path.child(_SOURCES[kind]), text))
-    elif kind in ("Resource", "ContainerResource"):
-        source, place = metric[_SOURCES[kind]], path.child(_SOURCES[kind])
-        if not source.get("name"):
-            errors.append(required(place.child("name"), "must specify a resource name"))
-        target = source.get("target") or {}
-        _check_goal(target, place.child("target"), errors)
-        if target.get("averageUtilization") is None and target.get("averageValue") is None:
-            text = "must set either a target raw value or a target utilization"
-            errors.append(required(place.child("target", "averageUtilization"), text))
-        if target.get("averageUtilization") is not None and target.get("averageValue") is not None:
-            text = "may not set both a target raw value and a target utilization"
-            errors.append(forbidden(place.child("target", "averageValue"), text))
-    else:
-        _check_goal(metric[_SOURCES[kind]].get("target") or {}, path.child(_SOURCES[kind], "target"), errors)
+    if present:
+        source, place = metric[present[0]], path.child(present[0])
+        errors.extend(_SOURCE_CHECKS[present[0]](source, place))
+        _check_goal(source.get("target") or {}, place.child("target"), errors)
+    if len(present) > 1:
+        others = [key for key in present if key != _SOURCES.get(kind or "")]
+        errors.extend(forbidden(path.child(key), "must populate the given metric source only") for key in others)
+
+
+def _amounts(source: Object, *keys: str) -> int:
+    """How many of these fields the target of a source sets."""
+    return sum((source.get("target") or {}).get(key) is not None for key in keys)
+
+
+def _check_resource(source: Object, path: Path) -> Iterator[FieldError]:
+    if not source.get("name"):
+        yield required(path.child("name"), "must specify a resource name")
+    amounts = _amounts(source, "averageUtilization", "averageValue")
+    if not amounts:
+        text = "must set either a target raw value or a target utilization"
+        yield required(path.child("target", "averageUtilization"), text)
+    elif amounts > 1:
+        text = "may not set both a target raw value and a target utilization"
+        yield forbidden(path.child("target", "averageValue"), text)
+
+
+def _check_metric_name(source: Object, path: Path) -> Iterator[FieldError]:
+    if not (source.get("metric") or {}).get("name"):
+        yield required(path.child("metric", "name"), "must specify a metric name")
+
+
+def _check_object(source: Object, path: Path) -> Iterator[FieldError]:
+    yield from _check_names(source.get("describedObject") or {}, path.child("describedObject"))
+    yield from _check_metric_name(source, path)
+
+
+def _check_external(source: Object, path: Path) -> Iterator[FieldError]:
+    yield from _check_metric_name(source, path)
+    if _amounts(source, "value", "averageValue") > 1:
+        yield forbidden(
+            path.child("target", "value"), "may not set both a target value for metric and a per-pod target"
+        )
+
+
+_SOURCE_CHECKS = {
+    "object": _check_object,
+    "external": _check_external,
+    "pods": _check_metric_name,
+    "resource": _check_resource,
+    "containerResource": _check_resource,
+}
 
 
 def _check_goal(target: Object, path: Path, errors: list[FieldError]) -> None:
@@ -212,7 +258,7 @@ def _row(obj: Object, now: float) -> list[Any]:
 
 
 RULES = (
-    Rules(
+    WorkloadRules(
         group="autoscaling",
         kind="HorizontalPodAutoscaler",
         has_status=True,

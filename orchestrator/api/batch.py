@@ -16,7 +16,8 @@ from orchestrator.api.core.warnings import name_warnings, template_warnings
 from orchestrator.api.counts import is_unusable, not_negative
 from orchestrator.api.job_policies import check_failure_policy, check_success_policy
 from orchestrator.api.job_status import check_job_status
-from orchestrator.api.strategy import Rules, setdefault, spec_changed
+from orchestrator.api.strategy import setdefault, spec_changed
+from orchestrator.api.workload_rules import WorkloadRules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     IMMUTABLE,
@@ -305,12 +306,12 @@ def _fixed_pod(template: Object, *, never: bool) -> Object:
     spec = template.get("spec") or {}
     free = {"nodeSelector", "tolerations", "schedulingGates"} if never else set()
     fixed = {key: value for key, value in spec.items() if key not in free}
-    if never and spec.get("affinity"):
+    if never and spec.get("affinity") is not None:
         fixed["affinity"] = {key: value for key, value in spec["affinity"].items() if key != "nodeAffinity"} or None
     for key in ("containers", "initContainers"):
         kept = [{name: value for name, value in each.items() if name != "resources"} for each in spec.get(key) or ()]
         fixed[key] = kept
-    return {key: value for key, value in fixed.items() if value}
+    return {key: value for key, value in fixed.items() if value not in (None, [])}
 
 
 @lru_cache(1)
@@ -447,7 +448,7 @@ def _cron_job_row(obj: Object, now: float) -> list[Any]:
 
 
 RULES = (
-    Rules(
+    WorkloadRules(
         group="batch",
         kind="Job",
         has_status=True,
@@ -464,7 +465,7 @@ RULES = (
         columns=columns("Name", "Status", "Completions", "Duration", "Age", "Containers*", "Images*", "Selector*"),
         row=_job_row,
     ),
-    Rules(
+    WorkloadRules(
         group="batch",
         kind="CronJob",
         has_status=True,

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from orchestrator.api.core.pod_defaults import pull_policy
+from orchestrator.api.core.pod_validation import validate_changed_pod
 from orchestrator.api.rules import rules
 from orchestrator.apimachinery.copying import deep
 from tests.api.making import make
@@ -107,3 +108,81 @@ def test_null_volume_sources_are_ignored() -> None:
     projected = {"sources": [{"podCertificate": None, "configMap": {"name": "a"}}]}
     obj, errors = pod(volumes=[{"name": "v", "secret": None, "projected": projected}])
     assert (errors, PODS.warnings(obj, None)) == ([], [])
+
+
+SPREAD = {"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}
+CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+TEMPLATE: Any = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [PLAIN]}}
+
+
+def refused(api_version: str, kind: str, **body: Any) -> list[str]:
+    _, errors = make({"metadata": {"name": "a"}, **body}, api_version, kind)
+    return [error.field for error in errors]
+
+
+def ephemeral(**template: Any) -> Any:
+    return {"volumes": [{"name": "v", "ephemeral": {"volumeClaimTemplate": {"spec": CLAIM, **template}}}]}
+
+
+@pytest.mark.parametrize(
+    ("spec", "field"),
+    [
+        ({"runtimeClassName": ""}, "runtimeClassName"),
+        ({"volumes": [{"name": "v", "fc": {}}]}, "fc.targetWWNs"),
+        ({"volumes": [{"name": "v", "storageos": {}}]}, "storageos.volumeName"),
+        ({"topologySpreadConstraints": [SPREAD | {"nodeTaintsPolicy": "abc"}]}, "nodeTaintsPolicy"),
+        ({"topologySpreadConstraints": [SPREAD | {"matchLabelKeys": ["a"]}]}, "matchLabelKeys"),
+        (ephemeral(metadata={"namespace": "a"}), "metadata.namespace"),
+        (ephemeral(spec=CLAIM | {"dataSource": {"kind": "User", "name": "a"}}), "spec.dataSource"),
+    ],
+)
+def test_a_mistake_refuses_a_new_pod_but_not_the_update_of_a_stored_one(spec: Any, field: str) -> None:
+    old, errors = pod(**spec)
+    assert [error.field.endswith(field) for error in errors] == [True]
+    assert validate_changed_pod(old, old) == []
+    new = deep(old)
+    new["spec"]["containers"][0]["image"] = "nginx"
+    assert update_errors(new, old) == []
+
+
+def test_the_status_of_a_claim_needs_the_claim_in_the_spec() -> None:
+    old, _ = pod(resourceClaims=[{"name": "gpu", "resourceClaimTemplateName": "t"}])
+    new = old | {"status": old["status"] | {"resourceClaimStatuses": [{"name": "gpu"}, {"name": "other"}]}}
+    assert [error.field for error in PODS.check_status(new, old)] == ["status.resourceClaimStatuses[1].name"]
+
+
+def test_a_stateful_set_validates_its_claim_templates_and_not_what_its_controller_replaces() -> None:
+    claims = [{"metadata": {"name": "data"}, "spec": spec} for spec in (CLAIM, CLAIM | {"accessModes": ["X"]})]
+    template = TEMPLATE | {"spec": TEMPLATE["spec"] | {"hostname": "Not Valid"}}
+    spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template, "volumeClaimTemplates": claims}
+    assert refused("apps/v1", "StatefulSet", spec=spec) == ["spec.volumeClaimTemplates[1].spec.accessModes"]
+
+
+def test_a_controller_revision_holds_an_object_and_starts_at_zero() -> None:
+    assert refused("apps/v1", "ControllerRevision", data="x") == ["data"]
+    assert make({"metadata": {"name": "a"}, "data": {}}, "apps/v1", "ControllerRevision")[0]["revision"] == 0
+
+
+def test_a_replication_controller_has_the_limits_of_a_replica_set() -> None:
+    spec = {"template": TEMPLATE, "minReadySeconds": -1}
+    assert refused("v1", "ReplicationController", spec=spec) == ["spec.minReadySeconds"]
+    errors = rules("", "ReplicationController").check_status({"status": {"replicas": 1, "readyReplicas": 2}}, {})
+    assert [error.field for error in errors] == ["status.readyReplicas"]
+
+
+GOAL: Any = {"metric": {"name": "m"}, "target": {"type": "AverageValue", "averageValue": "1"}}
+
+
+@pytest.mark.parametrize(
+    ("metric", "field"),
+    [
+        ({"type": "Pods", "pods": {"target": GOAL["target"]}}, "pods.metric.name"),
+        ({"type": "Object", "object": GOAL | {"describedObject": {"name": "a"}}}, "object.describedObject.kind"),
+        ({"type": "External", "external": GOAL, "pods": GOAL}, "pods"),
+        ({"type": "External", "external": GOAL | {"target": GOAL["target"] | {"value": "1"}}}, "external.target.value"),
+    ],
+)
+def test_a_metric_of_an_autoscaler_has_one_complete_source(metric: Any, field: str) -> None:
+    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"}
+    spec = {"maxReplicas": 2, "scaleTargetRef": target, "metrics": [metric]}
+    assert refused("autoscaling/v2", "HorizontalPodAutoscaler", spec=spec) == [f"spec.metrics[0].{field}"]

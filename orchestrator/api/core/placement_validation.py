@@ -9,6 +9,7 @@ from orchestrator.apimachinery.selectors import validate_label_selector
 
 EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _NODE_OPERATORS = ("In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt")
+_INCLUSION = ("Honor", "Ignore")
 _UNSATISFIABLE = ("DoNotSchedule", "ScheduleAnyway")
 
 
@@ -151,7 +152,20 @@ def validate_spread(constraints: list[Object], path: Path) -> list[FieldError]:
             errors.append(duplicate(place.child("{topologyKey, whenUnsatisfiable}"), pair))
         seen.add((key or "", action or ""))
         errors.extend(_validate_domains(each, place))
+        errors.extend(_validate_counted(each, place))
         errors.extend(validate_label_selector(each.get("labelSelector"), place.child("labelSelector")))
+    return errors
+
+
+def _validate_counted(constraint: Object, path: Path) -> list[FieldError]:
+    """Validates the fields that narrow which nodes and pods a spread constraint counts."""
+    errors = [
+        not_supported(path.child(key), constraint[key], _INCLUSION)
+        for key in ("nodeAffinityPolicy", "nodeTaintsPolicy")
+        if constraint.get(key) not in (None, *_INCLUSION)
+    ]
+    if constraint.get("matchLabelKeys") and constraint.get("labelSelector") is None:
+        errors.append(forbidden(path.child("matchLabelKeys"), "must not be specified when labelSelector is not set"))
     return errors
 
 

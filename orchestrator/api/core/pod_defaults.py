@@ -47,7 +47,9 @@ def default_pod(pod: Object) -> None:
 
 def default_template(template: Object) -> None:
     """Sets the defaults of a PodTemplateSpec."""
-    template.setdefault("metadata", {})
+    for owner in template.setdefault("metadata", {}).get("ownerReferences") or ():
+        for key in ("apiVersion", "kind", "name", "uid"):
+            owner.setdefault(key, "")
     default_pod_spec(template.setdefault("spec", {}))
 
 

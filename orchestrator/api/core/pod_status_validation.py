@@ -32,7 +32,21 @@ def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
     for key, first in (("podIPs", "podIP"), ("hostIPs", "hostIP")):
         if status.get(key) and status[key] != before.get(key):
             errors.extend(_address_errors(status, before, key, first))
+    if (claims := status.get("resourceClaimStatuses")) and claims != before.get("resourceClaimStatuses"):
+        errors.extend(_claim_errors(claims, before, old.get("spec") or {}))
     return errors
+
+
+def _claim_errors(claims: list[Object], before: Object, spec: Object) -> list[FieldError]:
+    """A new entry must belong to a claim in the pod's spec."""
+    entries = (*(spec.get("resourceClaims") or ()), *(before.get("resourceClaimStatuses") or ()))
+    known = {each.get("name") for each in entries}
+    path, text = _STATUS.child("resourceClaimStatuses"), "must match the name of an entry in `spec.resourceClaims`"
+    return [
+        invalid(path.index(position).child("name"), each.get("name") or "", text)
+        for position, each in enumerate(claims)
+        if each.get("name") not in known
+    ]
 
 
 def _address_errors(status: Object, before: Object, key: str, first: str) -> list[FieldError]:

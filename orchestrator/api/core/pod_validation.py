@@ -56,6 +56,13 @@ def validate_pod(pod: Object) -> list[FieldError]:
     return errors
 
 
+def validate_changed_pod(new: Object, old: Object) -> list[FieldError]:
+    """The errors that a change adds to those of the stored pod, which an earlier version of Podium accepted."""
+    errors = validate_pod(new)
+    stored = validate_pod(old) if errors else []
+    return [error for error in errors if error not in stored]
+
+
 def _refuse_tokens(spec: Object, errors: list[FieldError]) -> None:
     for position, volume in enumerate(spec.get("volumes") or ()):
         for number, source in enumerate((volume.get("projected") or {}).get("sources") or ()):
@@ -145,6 +152,8 @@ def _validate_rare(spec: Object, path: Path, errors: list[FieldError]) -> None:
     preemption = spec.get("preemptionPolicy")
     if preemption is not None and preemption not in _PREEMPTION:
         errors.append(not_supported(path.child("preemptionPolicy"), preemption, _PREEMPTION))
+    if (runtime := spec.get("runtimeClassName")) is not None:
+        errors.extend(invalid(path.child("runtimeClassName"), runtime, text) for text in dns_subdomain(runtime))
     if "overhead" in spec:
         errors.extend(validate_resources({"limits": spec["overhead"]}, path.child("overhead")))
     if "os" in spec:
@@ -244,11 +253,10 @@ _PARTS = (
     ("tolerations", validate_tolerations),
     ("hostAliases", _validate_host_aliases),
     ("priorityClassName", _named(dns_subdomain)),
-    ("runtimeClassName", _named(dns_subdomain)),
 )
 _RARE = frozenset(
     (
         *("shareProcessNamespace", "hostUsers", "hostnameOverride", "activeDeadlineSeconds", "preemptionPolicy"),
-        *("overhead", "os"),
+        *("overhead", "os", "runtimeClassName"),
     )
 )

@@ -18,7 +18,8 @@ from orchestrator.api.core.pod_table import POD_COLUMNS, pod_row, pod_row_condit
 from orchestrator.api.core.pod_updates import validate_pod_update
 from orchestrator.api.core.pod_validation import validate_new_pod, validate_pod, validate_template
 from orchestrator.api.core.warnings import pod_warnings, template_warnings
-from orchestrator.api.strategy import Rules, spec_changed
+from orchestrator.api.strategy import spec_changed
+from orchestrator.api.workload_rules import WorkloadRules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
 
@@ -141,7 +142,7 @@ def _template_row(obj: Object, now: float) -> list[Any]:
 
 
 RULES = (
-    Rules(
+    WorkloadRules(
         group="",
         kind="Pod",
         has_status=True,
@@ -165,7 +166,7 @@ RULES = (
         row_conditions=pod_row_conditions,
         grace_seconds=grace_seconds,
     ),
-    Rules(
+    WorkloadRules(
         group="",
         kind="PodTemplate",
         counts=lambda new, old: new.get("template") != old.get("template"),

@@ -9,7 +9,10 @@ from orchestrator.api.core.disabled_fields import OF_WORKLOAD
 from orchestrator.api.core.pod_defaults import default_template
 from orchestrator.api.core.pod_validation import validate_template
 from orchestrator.api.core.warnings import workload_warnings
-from orchestrator.api.strategy import Rules, spec_changed
+from orchestrator.api.counts import not_negative
+from orchestrator.api.strategy import spec_changed
+from orchestrator.api.workload_rules import WorkloadRules
+from orchestrator.api.workload_status import check_replica_set_status
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, required
 
@@ -32,9 +35,7 @@ def _default(obj: Object) -> None:
 
 def _check(obj: Object) -> list[FieldError]:
     spec, path = obj.get("spec") or {}, Path("spec")
-    errors: list[FieldError] = []
-    if (spec.get("replicas") or 0) < 0:
-        errors.append(invalid(path.child("replicas"), spec["replicas"], "must be greater than or equal to 0"))
+    errors = not_negative(spec, path, "replicas", "minReadySeconds")
     selector = spec.get("selector") or {}
     if not selector:
         errors.append(required(path.child("selector")))
@@ -65,7 +66,7 @@ def _row(obj: Object, now: float) -> list[Any]:
 
 
 RULES = (
-    Rules(
+    WorkloadRules(
         group="",
         kind="ReplicationController",
         has_status=True,
@@ -74,6 +75,7 @@ RULES = (
         create=OF_WORKLOAD.create,
         update=OF_WORKLOAD.update,
         check=_check,
+        check_status=check_replica_set_status,
         warn=workload_warnings,
         own_fields=lambda obj: {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)},
         columns=columns(

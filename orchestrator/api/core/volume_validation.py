@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from orchestrator.api.core.claim_validation import check_claim_spec
 from orchestrator.api.core.field_references import validate_field_reference, validate_resource_reference
 from orchestrator.api.core.local_paths import file_path, without_backsteps
+from orchestrator.api.core.persistent_sources import source_errors
+from orchestrator.api.core.pod_claim_templates import check_ephemeral_template
 from orchestrator.api.core.projected_validation import validate_projected
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
@@ -23,6 +24,7 @@ from orchestrator.apimachinery.quantity import QuantityError, compare
 MAX_MODE = 0o777
 _MODE_TEXT = "must be a number between 0 and 0777 (octal), both inclusive"
 _PLAIN = ("emptyDir", "projected")
+_NAMED_BY = {"persistentVolumeClaim": "claimName", "storageos": "volumeName"}
 FILE_FIELDS = ("metadata.annotations", "metadata.labels", "metadata.name", "metadata.namespace", "metadata.uid")
 """The pod fields that a file in a downward API volume can expose."""
 MAX_DRIVER = 63
@@ -72,7 +74,9 @@ def _source_errors(volume: Object, path: Path) -> list[FieldError]:
         if not sources:
             return [required(path, "must specify a volume type")]
         sources = [key for key in SOURCES if key in volume]
-    if sources[0] not in _PLAIN:
+    if sources[0] == "fc":  # the same type as in a PersistentVolume
+        errors.extend(source_errors({"fc": volume["fc"]}, path))
+    elif sources[0] not in _PLAIN:
         _validate_source(sources[0], volume[sources[0]], path.child(sources[0]), errors)
     elif volume.get("emptyDir"):
         _validate_empty_dir(volume["emptyDir"], path.child("emptyDir"), errors)
@@ -96,9 +100,9 @@ def _validate_source(kind: str, source: Object, path: Path, errors: list[FieldEr
         _validate_files(kind, source, path, errors)
     elif kind == "hostPath":
         _validate_host_path(source, path, errors)
-    elif kind == "persistentVolumeClaim":
-        if not source.get("claimName"):
-            errors.append(required(path.child("claimName")))
+    elif kind in _NAMED_BY:
+        if not source.get(_NAMED_BY[kind]):
+            errors.append(required(path.child(_NAMED_BY[kind])))
     elif kind == "nfs":
         errors.extend(required(path.child(key)) for key in ("server", "path") if not source.get(key))
         if source.get("path") and not source["path"].startswith("/"):
@@ -117,9 +121,7 @@ def _validate_source(kind: str, source: Object, path: Path, errors: list[FieldEr
             errors.append(not_supported(path.child("pullPolicy"), source.get("pullPolicy"), _PULL_POLICIES))
     elif kind == "ephemeral":
         template, place = source.get("volumeClaimTemplate"), path.child("volumeClaimTemplate")
-        errors.extend(
-            check_claim_spec(template.get("spec") or {}, place.child("spec")) if template else [required(place)]
-        )
+        errors.extend(check_ephemeral_template(template, place) if template else [required(place)])
 
 
 def _validate_files(kind: str, source: Object, path: Path, errors: list[FieldError]) -> None:

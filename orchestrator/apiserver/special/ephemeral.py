@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.api.core.pod_validation import validate_pod
+from orchestrator.api.core.pod_validation import validate_changed_pod
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden
@@ -19,7 +19,7 @@ def only_ephemeral(obj: Object, old: Object) -> None:
 
 
 def validate_ephemeral(obj: Object, old: Object) -> list[FieldError]:
-    found = validate_pod(obj)
+    found = validate_changed_pod(obj, old)
     after = {one.get("name"): one for one in obj["spec"].get(FIELD) or ()}
     for container in old["spec"].get(FIELD) or ():
         name = container["name"]

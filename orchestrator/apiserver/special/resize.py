@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from orchestrator.api.core.pod_class import qos_class
-from orchestrator.api.core.pod_validation import validate_pod
+from orchestrator.api.core.pod_validation import validate_changed_pod
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
 from orchestrator.apimachinery.meta import MIRROR
@@ -45,7 +45,7 @@ def validate_resize(new: Object, old: Object) -> list[FieldError]:
     """The errors in a resized pod, with the texts of Kubernetes."""
     if MIRROR in (old["metadata"].get("annotations") or {}):
         return [forbidden(Path(""), "static pods cannot be resized")]
-    errors = validate_pod(new)
+    errors = validate_changed_pod(new, old)
     known = (old.get("status") or {}).get("qosClass") or qos_class(old["spec"])
     if qos_class(new["spec"]) != known:
         errors.append(invalid(SPEC, known, "Pod QOS Class may not change as a result of resizing"))
