@@ -33,7 +33,7 @@ REASONS = ("Forbidden", "Invalid", "RequestEntityTooLarge", "Unauthorized")
 ACTIONS = ("Audit", "Deny", "Warn")
 PATCHES = {"ApplyConfiguration": ("applyConfiguration", CONFIGURATION), "JSONPatch": ("jsonPatch", PATCH)}
 """For each ``patchType`` the field of a mutation that holds the expression, and the type of its result."""
-MUTATED = ("CREATE", "UPDATE")
+MUTATED = ("*", "CONNECT", "CREATE", "UPDATE")
 """The operations that a mutating policy can apply to."""
 
 

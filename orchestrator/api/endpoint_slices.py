@@ -35,10 +35,10 @@ _HINTS = (("forZones", label_value), ("forNodes", dns_subdomain))
 
 
 def _default(obj: Object) -> None:
-    for port in obj.get("ports") or ():
+    for port in obj.setdefault("ports", None) or ():
         setdefault(port, "name", "")
         setdefault(port, "protocol", "TCP")
-    for endpoint in obj.get("endpoints") or ():
+    for endpoint in obj.setdefault("endpoints", None) or ():
         setdefault(endpoint, "conditions", {})
         if hints := endpoint.get("hints"):
             for key, _ in _HINTS:

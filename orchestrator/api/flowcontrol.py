@@ -9,10 +9,12 @@ from orchestrator.api.cells import NONE, age_of, columns, name_of
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.zeros import fill_object
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
+from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, invalid, not_supported, required
+from orchestrator.apimachinery.names import dns_subdomain
 
 GROUP = "flowcontrol.apiserver.k8s.io"
 DEFAULT_PRECEDENCE = 1000
+MAX_PRECEDENCE = 10_000
 DEFAULT_SHARES = 30
 _QUEUING = {"queues": 64, "handSize": 8, "queueLengthLimit": 50}
 _SPEC = Path("spec")
@@ -63,13 +65,42 @@ def _check_level(obj: Object) -> list[FieldError]:
 def _check_schema(obj: Object) -> list[FieldError]:
     name = ((obj.get("spec") or {}).get("priorityLevelConfiguration") or {}).get("name")
     path = _SPEC.child("priorityLevelConfiguration", "name")
-    errors = [] if name else [required(path, "must reference a priority level")]
+    errors = list(_precedence_errors(obj))
+    if name:
+        errors.extend(invalid(path, name, text) for text in dns_subdomain(name))
+    else:
+        errors.append(required(path, "must reference a priority level"))
     method = (obj.get("spec") or {}).get("distinguisherMethod")
     if method is not None and method.get("type") not in _METHODS:
         path = _SPEC.child("distinguisherMethod", "type")
         errors.append(not_supported(path, method, _METHODS))
     for position, rule in enumerate((obj.get("spec") or {}).get("rules") or ()):
         errors.extend(_rule_errors(rule, _SPEC.child("rules").index(position)))
+    return errors
+
+
+def _precedence_errors(obj: Object) -> Iterator[FieldError]:
+    precedence = (obj.get("spec") or {}).get("matchingPrecedence") or DEFAULT_PRECEDENCE
+    path = _SPEC.child("matchingPrecedence")
+    if precedence < 0:
+        yield invalid(path, precedence, "must be a positive value")
+    elif precedence > MAX_PRECEDENCE:
+        yield invalid(path, precedence, f"must not be greater than {MAX_PRECEDENCE}")
+    elif precedence == 1 and obj["metadata"].get("name") != "exempt":
+        yield invalid(path, precedence, "only the schema named 'exempt' may have matchingPrecedence 1")
+
+
+def _check_conditions(new: Object, old: Object) -> list[FieldError]:
+    types = [each.get("type") or "" for each in (new.get("status") or {}).get("conditions") or ()]
+    errors: list[FieldError] = []
+    seen: set[str] = set()
+    for position, name in enumerate(types):
+        path = Path("status", "conditions").index(position).child("type")
+        if name in seen:
+            errors.append(duplicate(path, name))
+        if not name:
+            errors.append(required(path))
+        seen.add(name)
     return errors
 
 
@@ -165,6 +196,7 @@ RULES = (
         counts=spec_changed,
         default=_default_schema,
         check=_check_schema,
+        check_status=_check_conditions,
         columns=columns("Name", "PriorityLevel", "MatchingPrecedence", "DistinguisherMethod", "Age", "MissingPL"),
         row=_schema_row,
     ),
@@ -176,6 +208,7 @@ RULES = (
         counts=spec_changed,
         default=_default_level,
         check=_check_level,
+        check_status=_check_conditions,
         columns=columns("Name", "Type", "NominalConcurrencyShares", "Queues", "HandSize", "QueueLengthLimit", "Age"),
         row=_level_row,
     ),

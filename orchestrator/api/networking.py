@@ -72,6 +72,15 @@ def _policy_row(obj: Object, now: float) -> list[Any]:
     return [name_of(obj), selector_text((obj.get("spec") or {}).get("podSelector") or {}), age_of(obj, now)]
 
 
+def _keep_metadata(new: Object, old: Object) -> None:
+    """A write of a ServiceCIDR's status changes none of the metadata that users own."""
+    for key in ("labels", "annotations", "finalizers", "ownerReferences"):
+        if key in old["metadata"]:
+            new["metadata"][key] = old["metadata"][key]
+        else:
+            new["metadata"].pop(key, None)
+
+
 def _cidr_row(obj: Object, now: float) -> list[Any]:
     return [name_of(obj), ",".join((obj.get("spec") or {}).get("cidrs") or ()), age_of(obj, now)]
 
@@ -146,6 +155,7 @@ RULES = (
         kind="ServiceCIDR",
         namespaced=False,
         has_status=True,
+        status=_keep_metadata,
         check_new=check_ranges,
         check_update=check_ranges_update,
         columns=columns("Name", "CIDRs", "Age"),

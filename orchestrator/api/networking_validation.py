@@ -161,7 +161,8 @@ def _check_service(service: Object, path: Path, errors: list[FieldError]) -> Non
 
 def _reference_errors(reference: Object, path: Path) -> list[FieldError]:
     """A reference by API group, kind and name."""
-    errors = _named(reference, "apiGroup", path, dns_subdomain)
+    group = reference.get("apiGroup")
+    errors = [] if group is None else [invalid(path.child("apiGroup"), group, text) for text in dns_subdomain(group)]
     for key in ("kind", "name"):
         errors.extend(_named(reference, key, path, path_segment) if reference.get(key) else [required(path.child(key))])
     return errors

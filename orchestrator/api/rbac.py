@@ -33,6 +33,15 @@ def _check_rules(obj: Object) -> list[FieldError]:
     return errors
 
 
+def _check_aggregation(new: Object, old: Object | None = None) -> list[FieldError]:
+    """An aggregation rule needs a selector, unless it is already stored without one."""
+    rule = new.get("aggregationRule")
+    if rule is None or rule.get("clusterRoleSelectors") or (old is not None and rule == old.get("aggregationRule")):
+        return []
+    text = "at least one clusterRoleSelector required if aggregationRule is non-nil"
+    return [required(Path("aggregationRule", "clusterRoleSelectors"), text)]
+
+
 def _check_rule(rule: Object, path: Path, namespaced: bool, errors: list[FieldError]) -> None:
     if not rule.get("verbs"):
         errors.append(required(path.child("verbs")))
@@ -121,6 +130,8 @@ def _role(kind: str, namespaced: bool) -> Rules:
         create_on_update=True,
         default=_default_role,
         check=_check_rules,
+        check_new=_check_aggregation,
+        check_update=_check_aggregation,
     )
 
 

@@ -45,6 +45,11 @@ def _default_spec(obj: Object) -> None:
     setdefault(obj, "spec", {})
 
 
+def _default_slice(obj: Object) -> None:
+    if pool := (obj.get("spec") or {}).get("pool"):
+        pool.setdefault("generation", 0)
+
+
 def _keep_date(new: Object, old: Object) -> None:
     """A taint without ``timeAdded`` inherits it from the old taint."""
     if taint := new["spec"].get("taint"):
@@ -58,7 +63,14 @@ def _default_template(obj: Object) -> None:
 
 
 def _spec_fixed(new: Object, old: Object) -> list[FieldError]:
+    if not spec_changed(new, old) or (_asks_nothing(new) and _asks_nothing(old)):
+        return []
     return immutable("spec", new.get("spec"), old.get("spec"))
+
+
+def _asks_nothing(claim: Object) -> bool:
+    """Whether the spec has only an empty list of requests, which may be written as null."""
+    return claim.get("spec") in ({"devices": {"requests": None}}, {"devices": {"requests": []}})
 
 
 def _state(obj: Object) -> str:
@@ -157,6 +169,7 @@ RULES = (
     UpdateWarningRules(
         group=GROUP,
         kind="ResourceSlice",
+        default=_default_slice,
         create=_drop_disabled,
         update=_update_slice,
         warn=_slice_warnings,

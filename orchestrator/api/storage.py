@@ -11,6 +11,7 @@ from orchestrator.api.kind_warnings import OLD_NODE_LABELS, UpdateWarningRules, 
 from orchestrator.api.strategy import Rules, filled, nothing, setdefault, spec_changed
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
+    IMMUTABLE,
     FieldError,
     Path,
     duplicate,
@@ -117,7 +118,17 @@ def _class_warnings(obj: Object) -> list[str]:
 
 def _check_class_update(new: Object, old: Object) -> list[FieldError]:
     keys = ("parameters", "provisioner", "reclaimPolicy", "volumeBindingMode")
-    return [each for key in keys for each in fixed(key, new.get(key), old.get(key))]
+    errors = [each for key in keys for each in fixed(key, new.get(key), old.get(key))]
+    return errors if new.get("allowedTopologies") == old.get("allowedTopologies") else errors + _check_empty_terms(new)
+
+
+def _check_empty_terms(obj: Object) -> list[FieldError]:
+    """Kubernetes refuses a topology term without expressions, and calls it a duplicate."""
+    return [
+        duplicate(Path("allowedTopologies").index(position).child("matchLabelExpressions"), "")
+        for position, term in enumerate(obj.get("allowedTopologies") or ())
+        if not term.get("matchLabelExpressions")
+    ]
 
 
 def _check_attachment(obj: Object) -> list[FieldError]:
@@ -229,8 +240,9 @@ def _capacity_warnings(obj: Object) -> list[str]:
 
 
 def _check_capacity_update(new: Object, old: Object) -> list[FieldError]:
-    keys = ("nodeTopology", "storageClassName")
-    return [each for key in keys for each in immutable(key, new.get(key), old.get(key))]
+    topology = new.get("nodeTopology")  # an empty selector matches all nodes, an absent one none
+    errors = [] if topology == old.get("nodeTopology") else [invalid("nodeTopology", topology, IMMUTABLE)]
+    return errors + immutable("storageClassName", new.get("storageClassName"), old.get("storageClassName"))
 
 
 def _check_attributes(obj: Object) -> list[FieldError]:
@@ -365,6 +377,7 @@ RULES = (
         default=_default_class,
         warn=_class_warnings,
         check=_check_class,
+        check_new=_check_empty_terms,
         check_update=_check_class_update,
         columns=columns("Name", "Provisioner", "ReclaimPolicy", "VolumeBindingMode", "AllowVolumeExpansion", "Age"),
         row=_class_row,

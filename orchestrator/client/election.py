@@ -138,7 +138,7 @@ class Election(Actor):
             lease = await self._client.get(LEASES, self._name, self._namespace)
             if (lease.get("spec") or {}).get("holderIdentity") == self._identity:
                 spec = {**lease["spec"], "leaseDurationSeconds": 1}
-                del spec["holderIdentity"]  # The API refuses an empty holder.
+                del spec["holderIdentity"]
                 await self._client.update(LEASES, {**lease, "spec": spec})
         except (StatusError, TransportError):
             return

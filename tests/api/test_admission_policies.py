@@ -109,7 +109,7 @@ def test_validating_policies(changes: dict[str, Any], fault: str | None) -> None
         ),
         (
             {"matchConstraints": {"resourceRules": [RULE | {"operations": ["DELETE"]}]}},
-            'matchConstraints.resourceRules.operations: Unsupported value: "DELETE": supported values: "CREATE", ',
+            'matchConstraints.resourceRules.operations: Unsupported value: "DELETE": supported values: "*", ',
         ),
     ],
 )

@@ -25,6 +25,10 @@ def made(kind: str, body: Body) -> tuple[Rules, Body, list[FieldError]]:
     return rules(resource.group, kind), *make({"metadata": {"name": "a"}, **body}, resource.api_version, kind)
 
 
+def docker(text: str) -> Body:
+    return {"type": "kubernetes.io/dockercfg", "stringData": {".dockercfg": text}}
+
+
 def slice_of(**endpoint: Any) -> Body:
     return {"addressType": "IPv4", "endpoints": [{"addresses": ["192.0.2.1"], **endpoint}]}
 
@@ -33,6 +37,27 @@ def slice_of(**endpoint: Any) -> Body:
     ("kind", "body", "fields"),
     [
         ("Lease", {"spec": {"holderIdentity": ""}}, []),
+        ("Secret", {"type": "kubernetes.io/ssh-auth", "data": {"ssh-privatekey": ""}}, ["data[ssh-privatekey]"]),
+        ("Secret", docker("{}"), []),
+        *(("Secret", docker(text), ["data[.dockercfg]"]) for text in ("", "x", "[]", "{} 1")),
+        ("Service", {"spec": {"ports": [{"port": 80, "appProtocol": "-x"}]}}, ["spec.ports[0].appProtocol"]),
+        ("Service", {"spec": EXTERNAL | {"trafficDistribution": ""}}, ["spec.trafficDistribution"]),
+        ("ClusterRole", {"aggregationRule": {}}, ["aggregationRule.clusterRoleSelectors"]),
+        (
+            "StorageClass",
+            {"provisioner": "a", "allowedTopologies": [{}]},
+            ["allowedTopologies[0].matchLabelExpressions"],
+        ),
+        (
+            "FlowSchema",
+            {"spec": {"matchingPrecedence": 1, "priorityLevelConfiguration": {"name": "A"}}},
+            ["spec.matchingPrecedence", "spec.priorityLevelConfiguration.name"],
+        ),
+        (
+            "PersistentVolumeClaim",
+            {"spec": CLAIM | {"dataSourceRef": {"kind": "Pod", "name": "b"}}},
+            ["spec.dataSource", "spec.dataSourceRef"],
+        ),
         ("Node", {"status": {"capacity": {"pods": "1500m"}}}, ["status.capacity.pods", "status.allocatable.pods"]),
         ("EndpointSlice", slice_of(nodeName="A"), ["endpoints[0].nodeName"]),
         ("EndpointSlice", slice_of(hints={"forZones": [{"name": "a"}] * 2}), ["endpoints[0].hints.forZones[1].name"]),
@@ -98,6 +123,31 @@ def test_an_object_stored_without_todays_defaults_can_be_updated(kind: str, spec
     old = deep(new) | {"spec": new["spec"] | spec}
     assert old["spec"] != new["spec"]
     assert its.validate_update(new, old) == []
+
+
+@pytest.mark.parametrize(
+    ("kind", "body"),
+    [
+        ("Secret", docker("x")),
+        ("ClusterRole", {"aggregationRule": {}}),
+        ("StorageClass", {"provisioner": "a", "allowedTopologies": [{}]}),
+    ],
+)
+def test_an_object_stored_before_a_rule_existed_can_be_updated(kind: str, body: Body) -> None:
+    its, old, errors = made(kind, body)
+    old["metadata"]["resourceVersion"] = "1"
+    assert errors
+    assert its.validate_update(deep(old), old) == []
+
+
+def test_a_namespace_status_gets_its_phase_and_the_name_label() -> None:
+    sent: Body = {"metadata": {"name": "a"}}
+    rules("", "Namespace").complete_status("v1", sent)
+    assert (sent["status"], sent["metadata"]["labels"]) == ({"phase": "Active"}, {"kubernetes.io/metadata.name": "a"})
+
+
+def test_a_lease_without_spec_gets_an_empty_one() -> None:
+    assert made("Lease", {})[1]["spec"] == {}
 
 
 def test_a_service_that_is_no_load_balancer_any_more_loses_its_address() -> None:

@@ -20,6 +20,24 @@ def check_modes(modes: list[str], path: Path, missing: str = "") -> list[FieldEr
     return errors
 
 
+def check_data_sources(spec: Object, path: Path) -> list[FieldError]:
+    sources = {key: spec[key] for key in ("dataSource", "dataSourceRef") if spec.get(key) is not None}
+    errors = [error for key, source in sources.items() for error in _source_errors(source, path.child(key))]
+    if len({(each.get("apiGroup"), each.get("kind"), each.get("name")) for each in sources.values()}) > 1:
+        errors.append(invalid(path, {}, "must match dataSourceRef"))
+    return errors
+
+
+def _source_errors(source: Object, path: Path) -> list[FieldError]:
+    errors = [required(path.child(key)) for key in ("name", "kind") if not source.get(key)]
+    group, kind = source.get("apiGroup"), source.get("kind") or ""
+    if group:
+        errors.extend(invalid(path.child("apiGroup"), group, text) for text in dns_subdomain(group))
+    elif kind != "PersistentVolumeClaim":
+        errors.append(invalid(path, kind, "must be 'PersistentVolumeClaim' when referencing the default apiGroup"))
+    return errors
+
+
 def check_claim_spec(spec: Object, path: Path) -> list[FieldError]:
     errors = validate_label_selector(spec.get("selector"), path.child("selector"))
     modes = spec.get("accessModes") or []

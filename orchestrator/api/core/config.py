@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import json
 from typing import Any
 
 from orchestrator.api.cells import age_of, columns, name_and_age, name_of
@@ -15,11 +16,13 @@ from orchestrator.apimachinery.names import config_key
 
 MAX_DATA_BYTES = 1024 * 1024
 _DATA = Path("data")
-_DOCKER_CONFIG = ".dockercfg"
+_DOCKER_KEYS = {"kubernetes.io/dockercfg": ".dockercfg", "kubernetes.io/dockerconfigjson": ".dockerconfigjson"}
+_SSH_KEY = "ssh-privatekey"
+_JSON_TYPES = {list: "array", str: "string", bool: "bool", float: "number"}
 _REQUIRED_KEYS = {
     "kubernetes.io/dockercfg": (".dockercfg",),
     "kubernetes.io/dockerconfigjson": (".dockerconfigjson",),
-    "kubernetes.io/ssh-auth": ("ssh-privatekey",),
+    "kubernetes.io/ssh-auth": (_SSH_KEY,),
     "kubernetes.io/tls": ("tls.crt", "tls.key"),
 }
 
@@ -69,6 +72,33 @@ def check_secret(obj: Object) -> list[FieldError]:
     return errors
 
 
+def _check_credentials(obj: Object) -> list[FieldError]:
+    """Validates the values that the type of a Secret requires. `check_secret` reports those that are missing."""
+    kind, data = obj.get("type") or "", obj.get("data") or {}
+    if kind == "kubernetes.io/ssh-auth" and data.get(_SSH_KEY) == "":
+        return [required(_DATA.key(_SSH_KEY))]
+    key = _DOCKER_KEYS.get(kind)
+    if key is not None and key in data and (fault := _json_object_fault(base64.b64decode(data[key]))):
+        return [invalid(_DATA.key(key), "<secret contents redacted>", fault)]
+    return []
+
+
+def _json_object_fault(raw: bytes) -> str:
+    """Why the bytes are no JSON object or null; "" if they are. All syntax errors get one of three of Go's messages."""
+    text = raw.decode(errors="replace")
+    try:
+        value = json.loads(text, parse_int=float)
+    except RecursionError:
+        return "exceeded max depth"
+    except json.JSONDecodeError as error:
+        if error.pos >= len(text) or error.msg.startswith("Unterminated"):
+            return "unexpected end of JSON input"
+        place = "after top-level value" if error.msg == "Extra data" else "looking for beginning of value"
+        return f"invalid character {text[error.pos]!r} {place}"
+    name = _JSON_TYPES.get(type(value))
+    return f"json: cannot unmarshal {name} into Go value of type map[string]interface {{}}" if name else ""
+
+
 def _check_immutable(new: Object, old: Object) -> list[FieldError]:
     if not old.get("immutable"):
         return []
@@ -82,7 +112,9 @@ def _check_immutable(new: Object, old: Object) -> list[FieldError]:
 
 
 def _check_secret_update(new: Object, old: Object) -> list[FieldError]:
-    return immutable("type", new.get("type"), old.get("type")) + _check_immutable(new, old)
+    errors = immutable("type", new.get("type"), old.get("type")) + _check_immutable(new, old)
+    unchanged = (new.get("type"), new.get("data")) == (old.get("type"), old.get("data"))
+    return errors if unchanged else errors + _check_credentials(new)
 
 
 def _update_secret(new: Object, old: Object) -> None:
@@ -130,6 +162,7 @@ RULES = (
         default=default_secret,
         update=_update_secret,
         check=check_secret,
+        check_new=_check_credentials,
         check_update=_check_secret_update,
         own_fields=lambda obj: {"type": obj.get("type") or ""},
         columns=columns("Name", "Type", "Data", "Age"),

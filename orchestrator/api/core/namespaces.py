@@ -6,6 +6,7 @@ from typing import Any
 
 from orchestrator.api.cells import age_of, columns, name_of
 from orchestrator.api.strategy import Rules
+from orchestrator.api.zeros import fill_status
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid
 from orchestrator.apimachinery.names import dns_label, label_key
@@ -22,6 +23,14 @@ def default_namespace(obj: Object) -> None:
             labels = obj["metadata"]["labels"] = {}
         labels[NAME_LABEL] = name
     obj.setdefault("spec", {})
+
+
+def _complete_status(obj: Object) -> None:
+    meta, status = obj["metadata"], obj.get("status") or {}
+    if name := meta.get("name"):
+        meta["labels"] = (meta.get("labels") or {}) | {NAME_LABEL: name}
+    obj["status"] = status | {"phase": status.get("phase") or "Active"}
+    fill_status("v1", "Namespace", obj["status"])
 
 
 def _create(obj: Object) -> None:
@@ -68,6 +77,7 @@ RULES = (
         has_status=True,
         initial_status=lambda _obj: {"phase": "Active"},
         default=default_namespace,
+        complete=_complete_status,
         create=_create,
         update=_update,
         check=_check,

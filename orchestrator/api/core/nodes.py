@@ -10,7 +10,7 @@ from orchestrator.api.core.pod_defaults import canonicalize
 from orchestrator.api.core.resource_names import resource_amount
 from orchestrator.api.kind_warnings import unusual_addresses
 from orchestrator.api.strategy import Rules
-from orchestrator.api.zeros import fill_object
+from orchestrator.api.zeros import fill_object, fill_status
 from orchestrator.apimachinery.addresses import network_errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
@@ -48,6 +48,13 @@ def _default(obj: Object) -> None:
         status["allocatable"] = dict(status["capacity"])
     canonicalize(status.get("capacity"))
     canonicalize(status.get("allocatable"))
+
+
+def _complete_status(obj: Object) -> None:
+    if status := obj.get("status"):
+        if "allocatable" not in status and status.get("capacity"):
+            status = obj["status"] = status | {"allocatable": dict(status["capacity"])}
+        fill_status("v1", "Node", status)
 
 
 def _initial(obj: Object) -> Object | None:
@@ -246,6 +253,7 @@ RULES = (
         status=_drop_config,
         warn=_warnings,
         default=_default,
+        complete=_complete_status,
         check_new=_check,
         check_update=_check_update,
         check_status=_check_status,

@@ -84,7 +84,7 @@ def _validate_traffic(spec: Object, errors: list[FieldError]) -> None:
         errors.append(not_supported(_SPEC.child("externalTrafficPolicy"), outer, _POLICIES))
     if (inner := spec.get("internalTrafficPolicy")) is not None and inner not in _POLICIES:
         errors.append(not_supported(_SPEC.child("internalTrafficPolicy"), inner, _POLICIES))
-    if (distribution := spec.get("trafficDistribution")) and distribution not in _DISTRIBUTIONS:
+    if (distribution := spec.get("trafficDistribution")) is not None and distribution not in _DISTRIBUTIONS:
         errors.append(not_supported(_SPEC.child("trafficDistribution"), distribution, _DISTRIBUTIONS))
     if spec.get("healthCheckNodePort") and (spec.get("type"), outer) != ("LoadBalancer", "Local"):
         text = "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'"
@@ -121,6 +121,8 @@ def _validate_ports(ports: list[Object], errors: list[FieldError]) -> None:
         if port.get("protocol") not in PROTOCOLS:
             errors.append(not_supported(path.child("protocol"), port.get("protocol"), PROTOCOLS))
         errors.extend(port_or_name(port.get("targetPort"), path.child("targetPort")))
+        if (protocol := port.get("appProtocol")) is not None:
+            errors.extend(invalid(path.child("appProtocol"), protocol, text) for text in label_key(protocol))
     _validate_unique(ports, "port", errors)
     _validate_unique(ports, "nodePort", errors)
 
@@ -158,6 +160,14 @@ def _is_special(address: str) -> bool:
 
 def validate_service_update(new: Object, old: Object) -> list[FieldError]:
     after, before = new.get("spec") or {}, old.get("spec") or {}
+    errors = _address_changes(after, before)
+    name = after.get("loadBalancerClass")
+    if after.get("type") == before.get("type") == "LoadBalancer" and name != before.get("loadBalancerClass"):
+        errors.append(invalid(_SPEC.child("loadBalancerClass"), name, "may not change once set"))
+    return errors
+
+
+def _address_changes(after: Object, before: Object) -> list[FieldError]:
     if "ExternalName" in (after.get("type"), before.get("type")):
         return []
     had, has = _addresses(before), _addresses(after)

@@ -6,7 +6,7 @@ from posixpath import normpath
 from typing import Any
 
 from orchestrator.api.cells import UNSET, age_of, columns, name_of
-from orchestrator.api.core.claim_validation import check_claim_spec, check_modes
+from orchestrator.api.core.claim_validation import check_claim_spec, check_data_sources, check_modes
 from orchestrator.api.core.persistent_sources import source_errors, sources_of
 from orchestrator.api.core.persistent_warnings import claim_warnings, volume_warnings
 from orchestrator.api.core.placement_validation import validate_node_selector
@@ -60,17 +60,14 @@ def default_claim(obj: Object) -> None:
 
 def _normalize_data_source(spec: Object) -> None:
     """Copies ``dataSource`` to its successor ``dataSourceRef``, or back, if only one of them is set."""
-    for key in _DATA_SOURCES:
-        if spec.get(key) == {}:
-            del spec[key]
     if (spec.get("dataSourceRef") or {}).get("namespace"):
         del spec["dataSourceRef"]  # references to other namespaces are behind a feature gate
     if "dataSourceRef" not in spec and "dataSource" in spec and not _is_volume(spec["dataSource"]):
         del spec["dataSource"]  # ``dataSource`` may name only a claim or a VolumeSnapshot.
     source, reference = spec.get("dataSource"), spec.get("dataSourceRef")
-    if source and not reference:
+    if source is not None and reference is None:
         spec["dataSourceRef"] = dict(source)
-    elif reference and not source and not reference.get("namespace"):
+    elif reference is not None and source is None:
         spec["dataSource"] = {key: value for key, value in reference.items() if key != "namespace"}
 
 
@@ -93,7 +90,9 @@ def _check_claim_update(new: Object, old: Object) -> list[FieldError]:
     if was.get("storageClassName") is None:
         was["storageClassName"] = fixed.get("storageClassName")
     errors: list[FieldError] = []
-    if _set(fixed) != _set(was):
+    if any(new_spec.get(key) != old_spec.get(key) for key in _DATA_SOURCES):
+        errors.extend(check_data_sources(new_spec, _SPEC))
+    if _set(fixed) != _set(was) or new_spec.get("selector") != old_spec.get("selector"):
         text = (
             "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims"
         )
@@ -356,6 +355,7 @@ RULES = (
         complete=_complete_phase,
         warn=claim_warnings,
         check=_check_claim,
+        check_new=lambda obj: check_data_sources(obj.get("spec") or {}, _SPEC),
         check_update=_check_claim_update,
         check_status=_check_claim_status,
         columns=columns(

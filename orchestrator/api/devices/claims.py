@@ -81,7 +81,7 @@ def spec_errors(spec: Object, path: Path) -> list[FieldError]:
     names = request_names(spec)
     errors = listed(requests, MAX_LIST, path.child("requests"), _request)
     errors.extend(repeated(map(_name, requests), path.child("requests")))
-    constraint, configuration = partial(_constraint, names), partial(_claimed_configuration, names)
+    constraint, configuration = partial(_constraint, names), partial(configuration_errors, names)
     errors.extend(listed(devices.get("constraints"), MAX_LIST, path.child("constraints"), constraint))
     errors.extend(listed(devices.get("config"), MAX_LIST, path.child("config"), configuration))
     return errors
@@ -159,7 +159,7 @@ def reference_errors(names: Names, name: str, path: Path) -> list[FieldError]:
     return errors
 
 
-def _claimed_configuration(names: Names, each: Object, path: Path) -> list[FieldError]:
+def configuration_errors(names: Names, each: Object, path: Path) -> list[FieldError]:
     return _references(names, each, path) + _configuration(each, path)
 
 

@@ -5,11 +5,23 @@ from __future__ import annotations
 from functools import partial
 
 from orchestrator.api.devices.allocation import MAX_CONSUMERS, MAX_DEVICES, DeviceId, device_id, results
-from orchestrator.api.devices.claims import Names, reference_errors, request_names
+from orchestrator.api.devices.claims import Names, configuration_errors, reference_errors, request_names
 from orchestrator.api.devices.names import device_name, driver_name, listed, pool_name
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, immutable, invalid, required
+from orchestrator.apimachinery.field import (
+    FieldError,
+    Path,
+    duplicate,
+    forbidden,
+    immutable,
+    invalid,
+    not_supported,
+    required,
+)
 
+MAX_CONFIGURATIONS = 64
+"""Entries in the configuration of an allocation, those of the classes and of the claim together."""
+_SOURCES = ("FromClaim", "FromClass")
 _STATUS = Path("status")
 
 
@@ -45,10 +57,16 @@ def status_errors(new: Object, old: Object) -> list[FieldError]:
         return errors
     if before.get("allocation") is not None:
         return errors + immutable("status.allocation", allocation, before["allocation"])
-    check = partial(_result_errors, request_names(old.get("spec") or {}))
-    return errors + listed(
-        list(results(allocation)), MAX_DEVICES, _STATUS.child("allocation", "devices", "results"), check
-    )
+    names, path = request_names(old.get("spec") or {}), _STATUS.child("allocation", "devices")
+    errors += listed(list(results(allocation)), MAX_DEVICES, path.child("results"), partial(_result_errors, names))
+    configurations = (allocation.get("devices") or {}).get("config") or []
+    return errors + listed(configurations, MAX_CONFIGURATIONS, path.child("config"), partial(_config_errors, names))
+
+
+def _config_errors(names: Names, config: Object, path: Path) -> list[FieldError]:
+    source, place = config.get("source"), path.child("source")
+    errors = [] if source in _SOURCES else [not_supported(place, source, _SOURCES) if source else required(place)]
+    return errors + configuration_errors(names, config, path)
 
 
 def _consumer_errors(status: Object, before: Object, *, deleting: bool) -> list[FieldError]:
