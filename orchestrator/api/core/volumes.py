@@ -89,10 +89,9 @@ def _check_claim_update(new: Object, old: Object) -> list[FieldError]:
         was["volumeName"] = fixed.get("volumeName")
     if was.get("storageClassName") is None:
         was["storageClassName"] = fixed.get("storageClassName")
-    errors: list[FieldError] = []
-    if any(new_spec.get(key) != old_spec.get(key) for key in _DATA_SOURCES):
-        errors.extend(check_data_sources(new_spec, _SPEC))
-    if _set(fixed) != _set(was) or new_spec.get("selector") != old_spec.get("selector"):
+    gains_source = "dataSourceRef" in new_spec and old_spec.keys().isdisjoint(_DATA_SOURCES)
+    errors = check_data_sources(new_spec, _SPEC) if gains_source else []
+    if gains_source or _set(fixed) != _set(was) or new_spec.get("selector") != old_spec.get("selector"):
         text = (
             "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims"
         )
