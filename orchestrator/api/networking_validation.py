@@ -271,7 +271,7 @@ def _parameter_errors(parameters: Object, path: Path) -> list[FieldError]:
 
 
 def check_class_update(new: Object, old: Object) -> list[FieldError]:
-    after, before = ((each.get("spec") or {}).get("controller") for each in (new, old))
+    after, before = ((each.get("spec") or {}).get("controller") or "" for each in (new, old))
     return immutable(_SPEC.child("controller"), after, before)
 
 
