@@ -134,6 +134,8 @@ class Rules:
     check_status: Callable[[Object, Object], list[FieldError]] = no_update_errors
     warn: Callable[[Object], list[str]] | None = None
     """Returns the warnings for a valid object. It is called when the object is new or its generation changes."""
+    warn_status: Callable[[Object], list[str]] | None = None
+    """Returns the warnings for an object after a valid write to its status."""
     complete: Callable[[Object], None] | None = None
     """Adds to a client's status the fields that Go would write. If None, the zero values of the type are added."""
     own_address: Callable[[bytes], str] | None = None

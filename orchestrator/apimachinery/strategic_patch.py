@@ -120,7 +120,7 @@ def _special(original: list[Any], patch: list[Any], key: str) -> tuple[bool, lis
             replaced = True
         elif directive == "delete":
             gone = _key_of(item, key)
-            rest = [known for known in rest if known.get(key) != gone]
+            rest = [known for known in rest if key not in known or known[key] != gone]
         elif directive == "merge":
             raise PatchError("merging not yet supported")
         else:
@@ -129,7 +129,7 @@ def _special(original: list[Any], patch: list[Any], key: str) -> tuple[bool, lis
 
 
 def _key_of(item: Object, key: str) -> Any:
-    if item.get(key) is None:
+    if key not in item:
         raise PatchError(f"map: {go_text(item)} does not contain declared merge key: {key}")
     return item[key]
 
@@ -139,7 +139,7 @@ def _merge_elements(original: list[Any], patch: list[Any], key: str, type: Shape
     for item in patch:
         wanted = _key_of(item, key)
         for position, known in enumerate(merged):
-            if known.get(key) == wanted:
+            if key in known and known[key] == wanted:
                 merged[position] = _merge_map(known, item, type)
                 break
         else:

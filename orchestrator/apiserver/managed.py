@@ -6,9 +6,12 @@ from orchestrator.api.custom.catalog import Catalog
 from orchestrator.apimachinery import apply as server_side
 from orchestrator.apimachinery.apply import RESET_MAIN, RESET_STATUS
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field_sets import FieldSet
+from orchestrator.apimachinery.field_sets import MEMBER, FieldSet
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.objects import type_of
+
+RESET_POD_STATUS: FieldSet = {**RESET_STATUS, "f:metadata": {"f:ownerReferences": MEMBER}}
+"""A write to the status of a pod cannot change its owners, so they stay with their managers."""
 
 
 def own_by_update(kinds: Catalog, call: Call, live: Object | None, new: Object) -> None:
@@ -52,5 +55,5 @@ def apply_owned(kinds: Catalog, call: Call, live: Object | None, applied: Object
 def _reset(call: Call) -> FieldSet:
     """The fields that this write cannot own: the status, or for a write to the status everything else."""
     if call.subresource in ("status", "approval"):
-        return RESET_STATUS
+        return RESET_POD_STATUS if call.resource.plural == "pods" and not call.resource.group else RESET_STATUS
     return RESET_MAIN if "status" in call.resource.subresources else {}

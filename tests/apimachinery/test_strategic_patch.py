@@ -73,6 +73,10 @@ def test_an_element_without_its_key_is_refused() -> None:
         patched(pod({"name": "a"}), pod({"image": "x"}))
 
 
+def test_a_null_key_adds_an_element_for_validation_to_refuse() -> None:
+    assert patched(pod({"name": "a"}), pod({"name": None, "image": "x"})) == pod({"image": "x"}, {"name": "a"})
+
+
 def test_nulls_of_a_patch_are_not_stored() -> None:
     assert patched({}, {"spec": {"a": None, "nodeName": "n"}}) == {"spec": {"nodeName": "n"}}
 

@@ -11,6 +11,8 @@ from orchestrator.api.schema import Resource, Subresource, Type
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 
+CUSTOM_PATCH_TYPES = ("application/json-patch+json", "application/merge-patch+json", "application/apply-patch+yaml")
+"""Media types of patches for custom resources. A strategic merge needs facts that only built-in kinds have."""
 VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
 
 

@@ -19,6 +19,7 @@ import orjson
 from aiohttp import web
 
 from actors import Actor, ActorError, AskTimeout, Exit, Ref
+from orchestrator.api.custom.definition import CUSTOM_PATCH_TYPES, CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
@@ -32,7 +33,7 @@ from orchestrator.apiserver.door_messages import (
     FoundMoment,
     Locate,
 )
-from orchestrator.apiserver.http.answers import FLOW_HEADERS, View, answer, document_answer, escaped, status_answer
+from orchestrator.apiserver.http.answers import FLOW_HEADERS, View, answer, document_answer, status_answer
 from orchestrator.apiserver.http.binary import has_protobuf
 from orchestrator.apiserver.http.bodies import MAX_BODY_BYTES, Body, encode_body, encode_patch, patch_type
 from orchestrator.apiserver.http.closing import abort_silent, transports_of
@@ -68,7 +69,7 @@ from orchestrator.apiserver.streaming.logs import stream_log
 from orchestrator.apiserver.streaming.ports import stream_ports
 from orchestrator.apiserver.streaming.program import connect_options
 from orchestrator.apiserver.streaming.remote import stream_remote
-from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
+from orchestrator.client.protocol import ApiRequest, Identity, Options, PatchType, Request, Response, Target, Verb
 from orchestrator.forwarding.headers import upgrade_of
 from orchestrator.ui.routes import CHAIN, WHY, is_own, is_page, serve_own, serve_page, serve_why
 
@@ -259,11 +260,9 @@ class HttpDoor(Actor):
         response = await self.ask(request, message, seconds)
         key = (verb.value, target.group, target.version, target.resource, target.subresource, response.code)
         self._requests.observe(key, self.context.clock.monotonic() - began)
-        made = await self._made(response, view, resource, None if moment is None else moment.at, entry)
-        deprecated = deprecation_of(resource)
-        if deprecated:
-            made.headers.add("Warning", f'299 - "{escaped(deprecated)}"')
-        return made
+        if deprecated := deprecation_of(resource):
+            response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
+        return await self._made(response, view, resource, None if moment is None else moment.at, entry)
 
     async def ask(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         """Let the API server perform ``call``, the decoded ``request``."""
@@ -294,20 +293,19 @@ class HttpDoor(Actor):
         return View(media, indented, compressed, include)
 
     async def _request(self, request: web.BaseRequest, verb: Verb, path: ResourcePath, resource: Resource) -> Request:
+        kind = patch_type(request.headers.get("Content-Type", "")) if verb == Verb.PATCH else None
+        if kind is PatchType.STRATEGIC and isinstance(resource, CustomResource):
+            raise errors.unsupported_media_type(CUSTOM_PATCH_TYPES)
         options = options_of(request.query, OPTIONS_OF.get(request.method, "ListOptions"))
-        if not options.field_manager and verb in (Verb.CREATE, Verb.UPDATE, Verb.PATCH):
-            patching = verb == Verb.PATCH and request.headers.get("Content-Type", "").startswith("application/apply")
-            if not patching:
-                agent = default_manager(request.headers.get("User-Agent", ""))
-                options = with_manager(options, agent)
-        body, kind = Body(b""), None
+        if not options.field_manager and verb in (Verb.CREATE, Verb.UPDATE, Verb.PATCH) and kind is not PatchType.APPLY:
+            options = with_manager(options, default_manager(request.headers.get("User-Agent", "")))
+        body = Body(b"")
         if verb not in (Verb.GET, Verb.LIST, Verb.WATCH):
             raw = await read_body(request)
-            content_type = request.headers.get("Content-Type", "")
-            if verb == Verb.PATCH:
-                kind = patch_type(content_type)
+            if kind is not None:
                 body = encode_patch(raw, kind)
             else:
+                content_type = request.headers.get("Content-Type", "")
                 body = encode_body(raw, content_type, body_kind(request.method, path, resource))
         encoded, problems, order = body
         return Request(verb, path.target, encoded, kind, options, problems=problems, order=order)

@@ -14,6 +14,7 @@ from orchestrator.apiserver.keys import split_key
 from orchestrator.apiserver.reads.list import check_match
 from orchestrator.apiserver.reads.selection import selection
 from orchestrator.apiserver.storage import Storage, encoded_of
+from orchestrator.apiserver.versions import form_of
 from orchestrator.apiserver.writes.delete import warn_of_orphans
 from orchestrator.apiserver.writes.delete_options import delete_options
 from orchestrator.client.protocol import Options, Response, Verb
@@ -58,8 +59,10 @@ def _delete_of(call: Call, namespace: str, name: str, options: Options) -> Call:
 
 
 def _item(encoded: Encoded, resource: Resource) -> Object:
-    """The items of a list have neither kind nor apiVersion, but for custom resources."""
+    """A stored object in the requested version. Only the items of custom kinds have a kind and an apiVersion."""
     obj = encoded.decode()
+    if (form := form_of(resource)) is not None:
+        obj = form.read(obj)
     if not isinstance(resource, CustomResource):
         obj.pop("kind", None)
         obj.pop("apiVersion", None)

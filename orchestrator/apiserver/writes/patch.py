@@ -8,7 +8,7 @@ import orjson
 
 from orchestrator.api.check import check
 from orchestrator.api.custom.catalog import Catalog
-from orchestrator.api.custom.definition import CustomResource
+from orchestrator.api.custom.definition import CUSTOM_PATCH_TYPES, CustomResource
 from orchestrator.api.schema import Resource, Type
 from orchestrator.apimachinery import errors, json_patch, merge_patch, strategic_patch
 from orchestrator.apimachinery.copying import deep
@@ -32,12 +32,10 @@ from orchestrator.apiserver.objects import (
     unnamed,
 )
 from orchestrator.apiserver.writes.status import with_status
-from orchestrator.apiserver.writes.update import keep_server_metadata
+from orchestrator.apiserver.writes.update import keep_server_metadata, unversioned
 from orchestrator.client.protocol import PatchType
 
 NO_OBJECT = "error decoding patch: json: cannot unmarshal {} into Go value of type map[string]interface {{}}"
-OF_CUSTOM = ("application/json-patch+json", "application/merge-patch+json", "application/apply-patch+yaml")
-"""Media types of patches for custom resources. A strategic merge needs facts that only built-in kinds have."""
 UNPROCESSABLE = "the server rejected our request due to an error in our request"
 STATUS_PATCH = frozenset(("apiVersion", "kind", "metadata", "status"))
 """The keys of a merge patch that changes nothing but metadata and status."""
@@ -48,7 +46,7 @@ def patch(call: Call, old: Object | None, kinds: Catalog) -> Object:
     if call.request.patch_type is PatchType.APPLY:
         return _apply(call, old, kinds)
     if call.request.patch_type is PatchType.STRATEGIC and isinstance(call.resource, CustomResource):
-        raise errors.unsupported_media_type(OF_CUSTOM)
+        raise errors.unsupported_media_type(CUSTOM_PATCH_TYPES)
     if old is None:
         raise call.not_found()
     document = call.body()
@@ -84,17 +82,26 @@ def _patched_status(call: Call, old: Object, document: Any, kinds: Catalog) -> O
 
 
 def _settle(call: Call, obj: Object, old: Object) -> None:
-    """Raises Conflict if the patch names another revision than the current one. A changed uid is reported by
-    validation."""
-    asked = str(obj["metadata"].get("resourceVersion") or "")
-    if asked and not asked.isdecimal():
-        raise errors.bad_request(f"strconv.ParseUint: parsing {quote(asked)}: invalid syntax")
-    if asked not in ("", old["metadata"]["resourceVersion"]):
-        raise call.conflict()
+    """Raises Conflict if the patch names another revision than the current one, and Invalid if it removes one that
+    the kind requires. A changed uid is reported by validation."""
+    if not _names_revision(call, obj["metadata"], old) and not rules_of(call.resource).unconditional_update:
+        raise unversioned(call)
     uid = obj["metadata"].get("uid")
     keep_server_metadata(obj, old)
     if uid:
         obj["metadata"]["uid"] = uid
+
+
+def _names_revision(call: Call, metadata: Object, old: Object) -> bool:
+    """Whether ``metadata`` has a resourceVersion. Raises BadRequest for no number, Conflict for another revision."""
+    asked = str(metadata.get("resourceVersion") or "")
+    if asked == old["metadata"]["resourceVersion"]:
+        return True
+    if asked in ("", "0"):
+        return False
+    if not asked.isdecimal():
+        raise errors.bad_request(f"strconv.ParseUint: parsing {quote(asked)}: invalid syntax")
+    raise call.conflict()
 
 
 def patched_object(call: Call, patched: Any, document: Any, kinds: Catalog, old: Object | None = None) -> Object:
@@ -197,8 +204,7 @@ def _apply(call: Call, old: Object | None, kinds: Catalog) -> Object:
             raise unnamed(call)
     else:
         metadata.setdefault("name", call.name)
-        if metadata.get("resourceVersion") not in (None, "", old["metadata"]["resourceVersion"]):
-            raise call.conflict()
+        _names_revision(call, metadata, old)
     owned = apply_owned(kinds, call, old, applied)
     merged = _converted(call, applied, owned, kinds)
     _report_duplicates(call)
@@ -252,7 +258,6 @@ def _configuration(call: Call, kinds: Catalog) -> Object:
     applied = _typed(call, body, kinds)
     applied["apiVersion"], applied["kind"] = resource.api_version, resource.kind
     applied["metadata"] = applied.get("metadata") or {}
-    settle_name(call, dict(applied["metadata"]))
     if applied["metadata"].get("managedFields"):
         raise errors.bad_request("metadata.managedFields must be nil")
     return applied

@@ -29,6 +29,8 @@ def validate(write: Write, earlier: Sequence[FieldError] = ()) -> None:
     its = rules_of(write.plan.checked)
     if its.warn is not None and not write.call.subresource:
         write.call.warnings.extend(its.warnings(write.new, write.old))
+    elif its.warn_status is not None and write.call.subresource == "status":
+        write.call.warnings.extend(its.warn_status(write.new))
 
 
 def _faults(write: Write, new: Object, old: Object | None) -> list[FieldError]:

@@ -13,7 +13,8 @@ import pytest
 
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.door import STOP_SECONDS, HttpDoor
-from tests.apiserver.desk import Desk, config_map, desk
+from tests.api.custom.definitions import definition
+from tests.apiserver.desk import Desk, config_map, define, desk
 
 pytestmark = pytest.mark.real_loop
 TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
@@ -171,3 +172,29 @@ async def test_a_default_of_a_custom_kind_shows_in_objects_that_were_read_before
         await fetch(session, where, "PATCH", data=json.dumps({"spec": {"versions": [version]}}), headers=merge)
         assert (await fetch(session, f"{mugs}/one"))[1]["size"] == "small"
         assert (await fetch(session, mugs))[1]["items"][0]["size"] == "small"
+
+
+async def test_the_warning_of_a_deprecation_comes_first() -> None:
+    body = {"metadata": {"name": "a"}, "x": 1}
+    async with door() as session, session.post("/api/v1/namespaces/default/endpoints", json=body) as response:
+        first, second = response.headers.getall("Warning")
+        assert "is deprecated" in first
+        assert "unknown field" in second
+
+
+async def test_a_deleted_collection_is_listed_in_the_requested_version() -> None:
+    async with door() as session:
+        event = {"metadata": {"name": "e"}, "message": "text", "involvedObject": {"namespace": "default"}}
+        await fetch(session, "/api/v1/namespaces/default/events", "POST", json=event)
+        _, gone = await fetch(session, "/apis/events.k8s.io/v1/namespaces/default/events", "DELETE")
+        assert [item["note"] for item in gone["items"]] == ["text"]
+
+
+@pytest.mark.slow
+async def test_a_strategic_patch_of_a_custom_object_is_refused_before_its_options() -> None:
+    async with door_and_desk() as (session, api):
+        defined = definition()
+        await define(api, defined)
+        where = f"/apis/{defined['spec']['group']}/v1/namespaces/default/crontabs/a?fieldValidation=Maybe"
+        headers = {"Content-Type": "application/strategic-merge-patch+json"}
+        assert (await fetch(session, where, "PATCH", data=b"{}", headers=headers))[0] == 415

@@ -96,3 +96,29 @@ async def test_a_definition_is_replaced_only_by_who_names_its_revision() -> None
             assert refused.code == 422
             assert "resourceVersion: Invalid value: 0: must be specified for an update" in body_of(refused)["message"]
         assert (await api.update("customresourcedefinitions", made)).code == 200
+
+
+async def test_a_patch_may_remove_the_revision_only_where_an_update_needs_none() -> None:
+    async with desk() as api:
+        await api.create("configmaps", config_map("a"))
+        await api.create("leases", {"metadata": {"name": "a"}})
+        patch = {"metadata": {"resourceVersion": None}}
+        assert (await api.patch("configmaps", "a", patch)).code == 200
+        assert body_of(await api.patch("leases", "a", patch))["message"].endswith("must be specified for an update")
+
+
+async def test_an_apply_with_a_revision_that_is_no_number_is_a_bad_request() -> None:
+    async with desk() as api:
+        await api.create("configmaps", config_map("a"))
+        body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "resourceVersion": "x"}}
+        answer = await api.patch("configmaps", "a", body, PatchType.APPLY, options=Options(field_manager="me"))
+        assert (answer.code, body_of(answer)["message"]) == (400, 'strconv.ParseUint: parsing "x": invalid syntax')
+
+
+async def test_a_status_update_leaves_the_owners_of_a_pod_with_their_manager() -> None:
+    async with desk() as api:
+        owned = pod("p")
+        owned["metadata"]["ownerReferences"] = [{"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "u"}]
+        await api.create("pods", owned)
+        answer = body_of(await api.update("pods", pod("p") | {"status": {"phase": "Failed"}}, subresource="status"))
+        assert "f:ownerReferences" in answer["metadata"]["managedFields"][0]["fieldsV1"]["f:metadata"]

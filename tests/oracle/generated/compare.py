@@ -25,10 +25,9 @@ from tests.oracle.record import Server, kubernetes
 
 Recorded = tuple[Case, dict[str, Any]]
 WAIT_SECONDS = 30
-CACHE_SECONDS = 0.1
-"""The pause before a list that kube-apiserver answers from its cache, which lags behind the last write."""
 KNOWN = Path(__file__).parent / "known.txt"
 WORDS = re.compile(r"body\.message: |body\.details\.causes")
+GENERATION = re.compile(r"body\.metadata\.\S*generation: ")
 SAMPLE = Path(__file__).parent / "sample.jsonl.gz"
 """Requests with the answers of a real kube-apiserver, which the unit tests send to Podium."""
 CHOSEN = frozenset(("nodePort", "healthCheckNodePort"))
@@ -54,8 +53,6 @@ def prepare(server: Server) -> None:
 def record(server: Server, seed: int, amount: int) -> Iterator[Recorded]:
     prepare(server)
     for case in requests(seed, amount):
-        if case.path.endswith("resourceVersion=0"):
-            time.sleep(CACHE_SECONDS)
         try:
             yield case, server.send(case)
         except RemoteDisconnected:  # the handler of kube-apiserver panicked, which is no answer to compare with
@@ -171,7 +168,19 @@ def differing(server: Server, recorded: Iterable[Recorded]) -> Iterator[tuple[Ca
     prepare(server)
     for case, answer in recorded:
         wanted, found = (comparable(without_suffix(case, each)) for each in (expected(answer), server.send(case)))
+        if _is_cached(case):
+            wanted, found = _without_items(wanted), _without_items(found)
         yield case, list(differences(wanted, found))
+
+
+def _is_cached(case: Case) -> bool:
+    """Whether kube-apiserver may answer from its cache, which lags behind the last write."""
+    return case.method == "GET" and case.path.endswith("resourceVersion=0")
+
+
+def _without_items(answer: dict[str, Any]) -> dict[str, Any]:
+    body = answer.get("body")
+    return {**answer, "body": {**body, "items": []}} if isinstance(body, dict) and "items" in body else answer
 
 
 def listed() -> list[re.Pattern[str]]:
@@ -188,6 +197,8 @@ def is_reworded(lines: list[str]) -> bool:
 def unlisted(case: Case, lines: list[str], known: list[re.Pattern[str]]) -> bool:
     """Whether the answer differs in a way that is not in the list. One that is refused is listed by its message."""
     told = [line for line in lines if line.startswith("body.message: ")] or lines
+    if any("stopSignal" in line for line in told):  # A template that keeps the field has changed, as known.txt says.
+        told = [line for line in told if not GENERATION.match(line)]
     return not all(any(each.search(f"{case.name}: {line}") for each in known) for line in told)
 
 
