@@ -7,24 +7,50 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, invalid
+from orchestrator.apimachinery.strategic_patch import go_text
 
 MAX_REPLICAS = (1 << 31) - 1
 """A Scale holds its replicas in 32 bits."""
+GO_TYPES = {
+    str: "string",
+    bool: "bool",
+    int: "int64",
+    float: "float64",
+    list: "[]interface {}",
+    dict: "map[string]interface {}",
+}
 
 
 def scale_errors(scale: Object, new: Object, old: Object | None) -> Iterator[FieldError]:
-    """The errors for numbers of replicas that no Scale can hold. A number that does not change is accepted."""
+    """The errors for replicas that no Scale can hold. A value that does not change is accepted."""
     for path in (scale["specReplicasPath"], scale["statusReplicasPath"]):
-        replicas = _at(new, path)
-        if not isinstance(replicas, int) or replicas == _at(old, path):
+        value, unreached = found = _followed(new, path)
+        if value is None or found == _followed(old, path):
             continue
-        if replicas < 0:
-            yield invalid(path, replicas, "should be a non-negative integer")
-        elif replicas > MAX_REPLICAS:
-            yield invalid(path, replicas, f"should be less than or equal to {MAX_REPLICAS}")
+        if unreached:
+            yield _mistyped(path, unreached, value, "map[string]interface{}")
+        elif not _is_whole(value):
+            yield _mistyped(path, path, value, "int64")
+        elif value < 0:
+            yield invalid(path, value, "should be a non-negative integer")
+        elif value > MAX_REPLICAS:
+            yield invalid(path, value, f"should be less than or equal to {MAX_REPLICAS}")
 
 
-def _at(value: Any, path: str) -> Any:
-    for key in path.removeprefix(".").split("."):
-        value = value.get(key) if isinstance(value, dict) else None
-    return value
+def _followed(value: Any, path: str) -> tuple[Any, str]:
+    """The value at ``path`` and "". A value on the way that is no object comes with the path of the field it lacks."""
+    keys = path.removeprefix(".").split(".")
+    for depth, key in enumerate(keys, 1):
+        if not isinstance(value, dict):
+            return value, "." + ".".join(keys[:depth])
+        value = value.get(key)
+    return value, ""
+
+
+def _is_whole(value: Any) -> bool:
+    return type(value) in (int, float) and value % 1 == 0
+
+
+def _mistyped(path: str, place: str, value: Any, expected: str) -> FieldError:
+    found = f"{go_text(value)} is of the type {GO_TYPES.get(type(value), 'string')}"
+    return invalid(path, 0, f"{place} accessor error: {found}, expected {expected}")

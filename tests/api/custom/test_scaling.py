@@ -1,0 +1,23 @@
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from orchestrator.api.custom.scaling import scale_errors
+
+SCALE = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
+
+
+@pytest.mark.parametrize(
+    ("spec", "text"),
+    [
+        ("x", ".spec.replicas accessor error: x is of the type string, expected map[string]interface{}"),
+        ({"replicas": True}, ".spec.replicas accessor error: true is of the type bool, expected int64"),
+        ({"replicas": -1}, "should be a non-negative integer"),
+    ],
+)
+def test_replicas_that_no_scale_can_hold_are_refused_unless_they_are_stored(spec: Any, text: str) -> None:
+    (error,) = scale_errors(SCALE, {"spec": spec}, None)
+    assert str(error).endswith(text)
+    assert not list(scale_errors(SCALE, {"spec": spec}, {"spec": spec}))
