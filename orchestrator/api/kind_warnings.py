@@ -57,6 +57,13 @@ def unusual_address(text: str, path: Path) -> Iterator[str]:
         yield f'{path}: IPv6 {what} "{text}" should be in RFC 5952 canonical format ("{usual}")'
 
 
+def load_balancer_warnings(obj: Object) -> list[str]:
+    """Warnings for the status of a Service or an Ingress."""
+    entrances = ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+    addresses = (each.get("ip") or "" for each in entrances)
+    return list(unusual_addresses(addresses, Path("status", "loadBalancer", "ingress")))
+
+
 def unusual_addresses(texts: Iterable[str] | None, path: Path) -> Iterator[str]:
     for position, text in enumerate(texts or ()):
         if ":" in text:

@@ -7,7 +7,12 @@ from typing import Any
 
 from orchestrator.api.cells import NONE, age_of, columns, joined, name_of
 from orchestrator.api.core.service_table import balancer_addresses
-from orchestrator.api.kind_warnings import UpdateWarningRules, unusual_address, unusual_addresses
+from orchestrator.api.kind_warnings import (
+    UpdateWarningRules,
+    load_balancer_warnings,
+    unusual_address,
+    unusual_addresses,
+)
 from orchestrator.api.networking_validation import (
     address_name,
     check_address,
@@ -119,6 +124,7 @@ RULES = (
         kind="Ingress",
         default=filled(nothing),
         warn=_ingress_warnings,
+        warn_status=load_balancer_warnings,
         has_status=True,
         counts=spec_changed,
         check=check_ingress,

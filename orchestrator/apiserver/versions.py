@@ -116,15 +116,26 @@ def autoscaler_from_v2(hpa: Object) -> Object:
 
 
 def _status_to_v1(status: Object, annotations: dict[str, str]) -> Object:
-    percent, rest = _take_cpu(status.pop("currentMetrics", None) or [], "current")
+    metrics = status.pop("currentMetrics", None) or []
+    percent, _ = _take_cpu(metrics, "current")
     if percent is not None:
         status["currentCPUUtilizationPercentage"] = percent
-    if rest:
-        annotations[CURRENT_METRICS] = orjson.dumps(rest).decode()
+    if metrics:
+        annotations[CURRENT_METRICS] = orjson.dumps([_current_in_v1(each) for each in metrics]).decode()
     conditions = status.pop("conditions", None)
     if conditions:
         annotations[CONDITIONS] = orjson.dumps(conditions).decode()
     return status
+
+
+def _current_in_v1(metric: Object) -> Object:
+    """v1 has the current values of a resource beside its name."""
+    if (resource := metric.get("resource")) is None:
+        return metric
+    current, made = resource.get("current") or {}, {"name": resource.get("name", "")}
+    if current.get("averageUtilization") is not None:
+        made["currentAverageUtilization"] = current["averageUtilization"]
+    return metric | {"resource": made | {"currentAverageValue": current.get("averageValue", "0")}}
 
 
 def _cpu_metric(value: Object, word: str) -> Object:

@@ -169,3 +169,12 @@ def test_a_service_that_is_no_load_balancer_any_more_loses_its_address() -> None
 def test_a_row_has_these_cells_after_the_name(kind: str, body: Body, cells: list[str]) -> None:
     its, obj, _ = made(kind, body)
     assert its.row(obj, NOW)[1 : 1 + len(cells)] == cells
+
+
+@pytest.mark.parametrize(("group", "kind"), [("", "Service"), ("networking.k8s.io", "Ingress")])
+def test_an_unusual_address_of_a_load_balancer_gets_a_warning(group: str, kind: str) -> None:
+    entrances = [{"hostname": "example.com"}, {"ip": "2001:db8:0:0::1"}]
+    assert rules(group, kind).warn_status({"status": {"loadBalancer": {"ingress": entrances}}}) == [
+        'status.loadBalancer.ingress[1]: IPv6 address "2001:db8:0:0::1" should be in RFC 5952 canonical format '
+        '("2001:db8::1")'
+    ]

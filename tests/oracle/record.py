@@ -149,6 +149,7 @@ def apiserver_command(binary: str, directory: Path, port: int, etcd_port: int) -
         f"--cert-dir={directory / 'pki'}",
         f"--token-auth-file={directory / 'tokens.csv'}",
         "--authorization-mode=RBAC",
+        "--allow-privileged=true",
         "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
         f"--service-account-key-file={key}",
         f"--service-account-signing-key-file={key}",

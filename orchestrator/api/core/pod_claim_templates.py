@@ -2,23 +2,17 @@
 
 from __future__ import annotations
 
-from orchestrator.api.core.claim_validation import check_claim_spec
+from orchestrator.api.core.claim_validation import check_claim_spec, check_data_sources
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
+from orchestrator.apimachinery.field import FieldError, Path, forbidden
 
 _ALLOWED_METADATA = ("labels", "annotations")
-_NOT_A_CLAIM = "must be 'PersistentVolumeClaim' when referencing the default apiGroup"
 
 
 def check_claim_template(template: Object, path: Path) -> list[FieldError]:
     """Validates the template's spec. Unlike a claim, a template keeps a data source of an unusable kind."""
     spec, place = template.get("spec") or {}, path.child("spec")
-    errors = check_claim_spec(spec, place)
-    for key in ("dataSource", "dataSourceRef"):
-        source = spec.get(key)
-        if source and not source.get("apiGroup") and source.get("kind") != "PersistentVolumeClaim":
-            errors.append(invalid(place.child(key), source.get("kind") or "", _NOT_A_CLAIM))
-    return errors
+    return check_claim_spec(spec, place) + check_data_sources(spec, place)
 
 
 def check_ephemeral_template(template: Object, path: Path) -> list[FieldError]:

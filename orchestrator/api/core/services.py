@@ -11,7 +11,7 @@ from orchestrator.api.core.service_validation import (
     validate_service_update,
 )
 from orchestrator.api.core.warnings import service_warnings
-from orchestrator.api.kind_warnings import unusual_address, unusual_addresses
+from orchestrator.api.kind_warnings import load_balancer_warnings, unusual_address, unusual_addresses
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
@@ -149,6 +149,7 @@ RULES = (
         check_update=validate_service_update,
         check_status=validate_service_status,
         warn=_service_warnings,
+        warn_status=load_balancer_warnings,
         own_fields=_service_fields,
         columns=SERVICE_COLUMNS,
         row=service_row,
