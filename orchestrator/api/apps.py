@@ -260,6 +260,12 @@ def _check_daemon_rolling(rolling: Object, path: Path) -> list[FieldError]:
     return errors
 
 
+def _check_claim_templates(obj: Object) -> list[FieldError]:
+    """Only for a new StatefulSet: they are immutable."""
+    claims, path = obj["spec"].get("volumeClaimTemplates") or (), _SPEC.child("volumeClaimTemplates")
+    return [each for position, claim in enumerate(claims) for each in check_claim_template(claim, path.index(position))]
+
+
 def check_stateful_set(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
     errors: list[FieldError] = []
@@ -272,8 +278,6 @@ def check_stateful_set(obj: Object) -> list[FieldError]:
         if retention.get(key) not in ("Retain", "Delete"):
             path = _SPEC.child("persistentVolumeClaimRetentionPolicy", key)
             errors.append(not_supported(path, retention.get(key), ("Retain", "Delete")))
-    for position, claim in enumerate(spec.get("volumeClaimTemplates") or ()):
-        errors.extend(check_claim_template(claim, _SPEC.child("volumeClaimTemplates").index(position)))
     errors.extend(not_negative(spec, _SPEC, "replicas", "minReadySeconds"))
     if (spec.get("ordinals") or {}).get("start", 0) < 0:
         errors.extend(not_negative(spec["ordinals"], _SPEC.child("ordinals"), "start"))
@@ -483,6 +487,7 @@ RULES = (
         create=OF_WORKLOAD.create,
         update=OF_WORKLOAD.update,
         check=check_stateful_set,
+        check_new=_check_claim_templates,
         warn=template_warnings(),
         check_update=_check_stateful_update,
         check_status=check_stateful_set_status,
