@@ -178,3 +178,12 @@ def test_an_unusual_address_of_a_load_balancer_gets_a_warning(group: str, kind: 
         'status.loadBalancer.ingress[1]: IPv6 address "2001:db8:0:0::1" should be in RFC 5952 canonical format '
         '("2001:db8::1")'
     ]
+
+
+def test_the_ratio_of_a_limit_range_fits_its_minimum_and_maximum() -> None:
+    def errors(ratio: str) -> list[str]:
+        limit = {"type": "Pod", "min": {"cpu": "500m"}, "max": {"cpu": "2"}, "maxLimitRequestRatio": {"cpu": ratio}}
+        return [each.detail for each in rules("", "LimitRange").check({"spec": {"limits": [limit]}})]
+
+    assert errors("4") == []
+    assert errors("4100m") == ["ratio 4100m is greater than max/min = 4.000000"]

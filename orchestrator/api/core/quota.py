@@ -18,7 +18,7 @@ from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, immutable, invalid, required
 from orchestrator.apimachinery.names import label_key
-from orchestrator.apimachinery.quantity import compare
+from orchestrator.apimachinery.quantity import Quantity, compare
 
 _LISTS = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
 CONFLICTING = (("BestEffort", "NotBestEffort"), ("Terminating", "NotTerminating"))
@@ -203,6 +203,11 @@ def _check_order(limit: Object, name: str, path: Path) -> list[FieldError]:
         errors.append(
             invalid(path.child("maxLimitRequestRatio").key(name), str(ratio), f"ratio {ratio} is less than 1")
         )
+    if ratio is not None and amounts["min"] is not None and amounts["max"] is not None:
+        asked, least, most = (Quantity.parse(each).milli() for each in (ratio, amounts["min"], amounts["max"]))
+        if least and asked / 1000 > most / least:
+            text = f"ratio {ratio} is greater than max/min = {most / least:f}"
+            errors.append(invalid(path.child("maxLimitRequestRatio").key(name), str(ratio), text))
     return errors
 
 
