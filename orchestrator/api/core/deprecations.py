@@ -4,20 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from orchestrator.api.kind_warnings import OLD_NODE_LABELS
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
 from orchestrator.apimachinery.names import label_value
 
-NODE_LABELS = {
-    "beta.kubernetes.io/arch": 'deprecated since v1.14; use "kubernetes.io/arch" instead',
-    "beta.kubernetes.io/os": 'deprecated since v1.14; use "kubernetes.io/os" instead',
-    "beta.kubernetes.io/instance-type": 'deprecated since v1.17; use "node.kubernetes.io/instance-type" instead',
-    "failure-domain.beta.kubernetes.io/region": 'deprecated since v1.17; use "topology.kubernetes.io/region" instead',
-    "failure-domain.beta.kubernetes.io/zone": 'deprecated since v1.17; use "topology.kubernetes.io/zone" instead',
-    "app.kubernetes.io/created-by": "deprecated since v1.9",
-    "scheduler.alpha.kubernetes.io/preferAvoidPods": "deprecated since v1.22; use Taints and Tolerations instead",
-    "node-role.kubernetes.io/master": 'use "node-role.kubernetes.io/control-plane" instead',
-}
 _SYSCTLS = 'non-functional in v1.11+; use the "sysctls" field instead'
 _ANNOTATIONS = {
     "scheduler.alpha.kubernetes.io/critical-pod": 'non-functional in v1.16+; use the "priorityClassName" field instead',
@@ -47,7 +38,7 @@ def node_affinity_warnings(affinity: Object, path: Path) -> Iterator[str]:
 
 
 def label_warnings(key: str | None, path: Path) -> list[str]:
-    return [f"{path}: {key} is {NODE_LABELS[key]}"] if key in NODE_LABELS else []
+    return [f"{path}: {key} is {OLD_NODE_LABELS[key]}"] if key in OLD_NODE_LABELS else []
 
 
 def annotation_warnings(annotations: Object, path: Path) -> list[str]:

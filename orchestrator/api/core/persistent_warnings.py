@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from orchestrator.api.core.volume_warnings import claim_fractions
 from orchestrator.api.kind_warnings import old_label_keys
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
-from orchestrator.apimachinery.quantity import NANO, Quantity
 
 _CLASS = {"volume.beta.kubernetes.io/storage-class": 'deprecated since v1.8; use "storageClassName" attribute instead'}
 _OPTIONS = {"volume.beta.kubernetes.io/mount-options": 'deprecated since v1.31; use "mountOptions" attribute instead'}
@@ -38,13 +38,7 @@ def volume_warnings(obj: Object) -> list[str]:
 
 
 def claim_warnings(obj: Object) -> list[str]:
-    resources, found = (obj.get("spec") or {}).get("resources") or {}, _old_annotations(obj, _CLASS)
-    for key in ("requests", "limits"):
-        size = (resources.get(key) or {}).get("storage")
-        if size is not None and Quantity.parse(size).nanos % NANO:
-            text = f'fractional byte value "{size}" is invalid, must be an integer'
-            found.append(f"spec.resources.{key}[storage]: {text}")
-    return found
+    return [*_old_annotations(obj, _CLASS), *claim_fractions(obj, Path("spec"))]
 
 
 def _old_annotations(obj: Object, texts: dict[str, str]) -> list[str]:

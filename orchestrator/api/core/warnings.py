@@ -8,6 +8,7 @@ from typing import Any
 
 from orchestrator.api.core import deprecations
 from orchestrator.api.core.volume_warnings import fraction_warning, is_fraction, volume_warnings
+from orchestrator.api.kind_warnings import OLD_NODE_LABELS
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
 from orchestrator.apimachinery.names import dns_label
@@ -95,8 +96,8 @@ def _of_pod(pod: Object, root: Path) -> Iterator[str]:
 
 def _of_placement(spec: Object, path: Path) -> Iterator[str]:
     for key in spec.get("nodeSelector") or ():
-        if key in deprecations.NODE_LABELS:
-            yield f"{path.child('nodeSelector').key(key)}: {deprecations.NODE_LABELS[key]}"
+        if key in OLD_NODE_LABELS:
+            yield f"{path.child('nodeSelector').key(key)}: {OLD_NODE_LABELS[key]}"
     if affinity := (spec.get("affinity") or {}).get("nodeAffinity"):
         yield from deprecations.node_affinity_warnings(affinity, path.child("affinity", "nodeAffinity"))
     for position, each in enumerate(spec.get("topologySpreadConstraints") or ()):
