@@ -14,7 +14,8 @@ ENTRY_BYTES = 16 * 1024
 
 
 class Entry(NamedTuple):
-    """``time`` is empty if timestamps were not requested. ``text`` ends with a newline unless the line continues."""
+    """``time`` is empty if timestamps were not requested, and in the engine's own error messages. ``text`` ends with a
+    newline unless the line continues."""
 
     stream: int
     time: bytes
@@ -60,7 +61,7 @@ class Entries:
         return self._entry(1, text)
 
     def _entry(self, stream: int, text: bytes) -> Entry:
-        if not self._timestamps:
+        if not self._timestamps or not text[:1].isdigit():
             return Entry(stream, b"", text)
         time, _, text = text.partition(b" ")
         return Entry(stream, time, text)

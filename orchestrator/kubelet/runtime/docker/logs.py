@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator
 from typing import TYPE_CHECKING, Any
 
+import msgspec
+
 from orchestrator.kubelet.runtime.docker.engine import engine
 from orchestrator.kubelet.runtime.docker.log_entries import Entries, Entry, Lines, entries_of_tail
+from orchestrator.kubelet.runtime.docker.log_position import Position
 from orchestrator.kubelet.runtime.runtime import LogOptions
 
 if TYPE_CHECKING:
@@ -15,6 +19,10 @@ if TYPE_CHECKING:
 
 MORE = 8
 """The factor by which more entries are requested when the previous request did not cover enough lines."""
+SILENT_SECONDS = 2.0
+"""After this silence of a followed log, the engine is asked whether it has more. The time then doubles."""
+MAX_SILENT_SECONDS = 30.0
+STDOUT = 1
 
 
 class Closing:
@@ -51,24 +59,62 @@ class _Log:
         self._tty = tty
 
     async def wanted(self) -> AsyncGenerator[Entry, None]:
-        tail = self._options.tail_lines
-        if tail is None:
-            async for entry in self._read("all", follow=self._options.follow):
-                yield entry
-            return
-        held = await self._tail(tail)
-        if not self._options.follow:
+        options = self._options
+        held = None if options.tail_lines is None else await self._tail(options.tail_lines)
+        if options.follow:
+            async with contextlib.aclosing(self._follow("all" if held is None else str(len(held)))) as entries:
+                async for entry in entries:
+                    if options.stream != ("Stderr" if entry.stream == STDOUT else "Stdout"):
+                        yield entry if options.timestamps else entry._replace(time=b"")
+        elif held is None:
+            async with contextlib.aclosing(self._read("all", options)) as batches:
+                async for batch in batches:
+                    for entry in batch:
+                        yield entry
+        else:
             for entry in held:
                 yield entry
-            return
-        async for entry in self._read(str(len(held)), follow=True):
-            yield entry
+
+    async def _follow(self, tail: str) -> AsyncGenerator[Entry, None]:
+        """The entries of both streams, with timestamps.
+
+        Engines before Docker 23 can miss the rotation of a log file. They then send nothing more, and leave out the
+        rest when the container ends. So the log is requested again if its newest entry has not arrived.
+        """
+        options = LogOptions(follow=True, timestamps=True, since=self._options.since)
+        position = Position(await self._newest() if tail == "0" else None)
+        while True:
+            ended = False
+            async with contextlib.aclosing(self._read(tail, options)) as batches:
+                async for batch in batches:
+                    for entry in batch:
+                        if position.advance(entry):
+                            yield entry
+                    if not batch and await self._is_ahead_of(position):
+                        break
+                else:
+                    ended = True
+            if ended and not (options.follow and await self._is_ahead_of(position)):
+                return
+            since = max(position.rewind(), self._options.since)
+            tail, options = "all", LogOptions(follow=not ended, timestamps=True, since=since)
+
+    async def _is_ahead_of(self, position: Position) -> bool:
+        newest = await self._newest()
+        return newest is not None and not position.is_at(newest)
+
+    async def _newest(self) -> Entry | None:
+        """The last entry; None if there is none, or if the container is gone."""
+        with engine("LogFailed", gone_is_fine=True):
+            found = await self._all("1", LogOptions(timestamps=True, since=self._options.since))
+            return found[-1] if found and found[-1].time else None
+        return None
 
     async def _tail(self, lines: int) -> list[Entry]:
         """The log entries of the last ``lines`` lines. The engine counts entries, and a long line has several."""
         asked = lines + 1
         while lines:
-            held = [entry async for entry in self._read(str(asked), follow=False)]
+            held = await self._all(str(asked), msgspec.structs.replace(self._options, follow=False))
             count = entries_of_tail(held, lines)
             if count <= len(held):
                 return held[len(held) - count :]
@@ -77,13 +123,16 @@ class _Log:
             asked *= MORE
         return []
 
-    async def _read(self, tail: str, *, follow: bool) -> AsyncIterator[Entry]:
-        options = self._options
+    async def _all(self, tail: str, options: LogOptions) -> list[Entry]:
+        return [entry async for batch in self._read(tail, options) for entry in batch]
+
+    async def _read(self, tail: str, options: LogOptions) -> AsyncGenerator[list[Entry], None]:
+        """The entries as they arrive. While a followed log is silent, an empty list is yielded now and then."""
         params: dict[str, str | int] = {
             "stdout": int(options.stream != "Stderr"),
             "stderr": int(options.stream != "Stdout"),
             "timestamps": int(options.timestamps),
-            "follow": int(follow),
+            "follow": int(options.follow),
             "tail": tail,
         }
         if options.since:
@@ -91,8 +140,17 @@ class _Log:
         entries = Entries(tty=self._tty, timestamps=options.timestamps)
         query = self._docker._query(self._path, params=params, timeout=None)
         async with query as response, contextlib.aclosing(Closing(response)):
-            async for data in response.content.iter_any():
-                for entry in entries.feed(data):
-                    yield entry
-        for entry in entries.end():
-            yield entry
+            seconds = SILENT_SECONDS
+            while not response.content.at_eof():
+                try:
+                    async with asyncio.timeout(seconds if options.follow else None):
+                        data = await response.content.readany()
+                except TimeoutError:
+                    seconds = min(seconds * 2, MAX_SILENT_SECONDS)
+                    yield []
+                    continue
+                if batch := entries.feed(data):
+                    seconds = SILENT_SECONDS
+                    yield batch
+        if batch := entries.end():
+            yield batch
