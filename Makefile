@@ -111,8 +111,8 @@ prove-machines: $(DEV) ## test three machines in two networks, as root: lose one
 prove-traffic: $(DEV) ## test that no request fails while pods are replaced, drained and killed, and other clusters come and go
 	@$(BIN)/python -m pytest -q -m prove tests/e2e/test_traffic.py tests/e2e/test_neighbours.py
 
-prove-faults: $(DEV) ## test what pods notice when containerd is killed, as root
-	@$(BIN)/python -m pytest -q -m prove tests/e2e/test_faults.py
+prove-faults: $(DEV) ## test what pods notice when Docker, containerd, a container or the machine fails, as root
+	@$(BIN)/python -m pytest -q -m prove tests/e2e/test_faults.py tests/e2e/test_docker_faults.py
 
 prove-history: $(DEV) ## test the recorded history at 1,000 random revisions, and its size during an hour
 	@PODIUM_MOMENTS=1000 PODIUM_SECONDS=3600 $(BIN)/python -m pytest -q tests/store/archive

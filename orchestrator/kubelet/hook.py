@@ -43,4 +43,4 @@ class Hooks:
             result = await self._runtime.exec(container_id, command, seconds)
         except RuntimeFailure as failure:
             return failure.message
-        return "" if result.code == 0 else f"command {command!r} exited with {result.code}"
+        return "" if result.code == 0 else f'command "{" ".join(command)}" exited with {result.code}'

@@ -40,6 +40,8 @@ class NetworkProber:
             async with turn, self._slots, asyncio.timeout(seconds):
                 return await self._ask(container, probe, container_id, ip or self._host, seconds)
         except TimeoutError:
+            if probe.exec is not None:
+                return Answer(False, ExecTimeout(probe.exec.command, seconds).message)
             return Answer(False, f"no answer within {seconds:g}s")
         except (OSError, RuntimeFailure, ValueError) as failure:
             return Answer(False, str(failure))

@@ -24,7 +24,7 @@ class ExecTimeout(RuntimeFailure):
     """A command exceeded its timeout."""
 
     def __init__(self, command: list[str], seconds: float) -> None:
-        super().__init__("ExecTimeout", f"command {command!r} timed out after {seconds:g}s")
+        super().__init__("ExecTimeout", f'command "{" ".join(command)}" timed out after {seconds:g}s')
 
 
 class NoSuchContainer(RuntimeFailure):

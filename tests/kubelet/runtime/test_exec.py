@@ -41,6 +41,6 @@ async def test_all_output_is_read_and_the_beginning_is_kept() -> None:
 
 async def test_a_command_that_takes_too_long_is_closed() -> None:
     talker = Talker(100, pause=1.0)
-    with pytest.raises(ExecTimeout, match=r"\['talk'\] timed out after 5s"):
+    with pytest.raises(ExecTimeout, match='command "talk" timed out after 5s'):
         await result_of(talker, ["talk"], 5.0)
     assert talker.closed
