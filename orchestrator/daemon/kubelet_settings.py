@@ -21,6 +21,7 @@ from orchestrator.kubelet.settings import (
     USUAL,
     ImagePolicy,
     NodeSettings,
+    SoftEviction,
     Stage,
     Threshold,
 )
@@ -87,6 +88,7 @@ def settings_of(section: Section, node: str = "") -> NodeSettings:
         static_pod_path=values.get("staticPodPath", ""),
         images=_image_policy(values, place),
         shutdown=_shutdown(values, place),
+        eviction_soft=_soft_eviction(values, place),
     )
 
 
@@ -100,6 +102,13 @@ def _values(section: Section, place: str) -> Section:
         except ValueError as error:
             raise ConfigError(f"{place}.{name}", str(error)) from error
     return found
+
+
+def _soft_eviction(values: Section, place: str) -> SoftEviction:
+    thresholds, periods = values.get("evictionSoft", {}), values.get("evictionSoftGracePeriod", {})
+    if missing := [signal for signal in thresholds if signal not in periods]:
+        raise ConfigError(f"{place}.evictionSoftGracePeriod", f"expected a duration for {missing[0]} of evictionSoft")
+    return SoftEviction(thresholds, periods, values.get("evictionMaxPodGracePeriod", 0))
 
 
 def _image_policy(values: Section, place: str) -> ImagePolicy:
@@ -185,6 +194,10 @@ def _thresholds(value: Any) -> dict[str, Threshold]:
     return {signal: _threshold(str(text)) for signal, text in _mapping(value, tuple(SIGNALS)).items()}
 
 
+def _periods(value: Any) -> dict[str, float]:
+    return {signal: _seconds(text) for signal, text in _mapping(value, tuple(SIGNALS)).items()}
+
+
 def _threshold(text: str) -> Threshold:
     if not text.endswith("%"):
         return Threshold(_quantity(text).value())
@@ -244,6 +257,9 @@ READERS: dict[str, Callable[[Any], Any]] = {
     "systemReserved": _reserved,
     "kubeReserved": _reserved,
     "evictionHard": _thresholds,
+    "evictionSoft": _thresholds,
+    "evictionSoftGracePeriod": _periods,
+    "evictionMaxPodGracePeriod": lambda value: _whole(value, low=-1),
     "evictionPressureTransitionPeriod": _seconds,
     "allowedUnsafeSysctls": _sysctls,
     "staticPodPath": _text,

@@ -20,6 +20,7 @@ from orchestrator.kubelet.pressure import (
     Candidate,
     Reading,
     Shortage,
+    SoftShortages,
     choose,
     disk_readings,
     eviction,
@@ -55,6 +56,7 @@ class Evictor:
         self._clock = clock
         self._settings = settings
         self._images = images
+        self._soft = SoftShortages(settings.eviction_soft)
         self._seen: dict[str, float] = {}
         self.pressure: frozenset[str] = frozenset()
         """The pressure conditions of the Node, such as MemoryPressure, that are currently true."""
@@ -62,10 +64,6 @@ class Evictor:
     async def check(self, records: Collection[Record]) -> tuple[Record, Verdict] | None:
         """Update ``pressure`` and choose the pod to evict, if there is one. Raises ``RuntimeFailure``."""
         found = await self._shortages()
-        now = self._clock.monotonic()
-        self._seen |= {one.condition: now for one in found}
-        lasting = self._settings.pressure_transition_seconds
-        self.pressure = frozenset(one for one, at in self._seen.items() if now - at < lasting or at == now)
         if found and found[0].condition == DISK_PRESSURE and await self._reclaim(records):
             found = await self._shortages()
         if not found:
@@ -82,10 +80,22 @@ class Evictor:
         return chosen.record, eviction(worst, chosen)
 
     async def _shortages(self) -> list[Shortage]:
+        """Update ``pressure``. Returns the shortages that call for an eviction now, those of hard thresholds first."""
+        readings, settings = await self._readings(), self._settings
+        hard = [*shortages(readings, settings.eviction_hard)]
+        soft = [*shortages(readings, settings.eviction_soft.thresholds)]
+        now = self._clock.monotonic()
+        self._seen |= {one.condition: now for one in (*hard, *soft)}
+        lasting = settings.pressure_transition_seconds
+        self.pressure = frozenset(one for one, at in self._seen.items() if now - at < lasting or at == now)
+        return [*hard, *self._soft.overdue(soft, now)]
+
+    async def _readings(self) -> dict[str, Reading]:
         usage = await self._runtime.machine_usage() if isinstance(self._runtime, Machines) else None
         if usage is None:
-            return []
-        thresholds, size = self._settings.eviction_hard, self._settings.memory_bytes
+            return {}
+        size = self._settings.memory_bytes
+        thresholds = self._settings.eviction_hard | self._settings.eviction_soft.thresholds
         readings = disk_readings("nodefs", usage.disk)
         if any(signal.startswith("imagefs.") for signal in thresholds):
             readings |= disk_readings("imagefs", usage.disk if self._images is None else await self._images.disk())
@@ -95,7 +105,7 @@ class Evictor:
             readings[MEMORY_AVAILABLE] = Reading(available, size or usage.memory_capacity_bytes)
         if PIDS_AVAILABLE in thresholds and (ids := process_ids()) is not None:
             readings[PIDS_AVAILABLE] = Reading(*ids)
-        return [*shortages(readings, thresholds)]
+        return readings
 
     async def _reclaim(self, records: Collection[Record]) -> bool:
         """Delete the remains of ended pods, then unused images. Returns whether anything was deleted."""

@@ -10,7 +10,14 @@ from orchestrator.kubelet.observed import Verdict
 from orchestrator.kubelet.qos import qos_class
 from orchestrator.kubelet.record import Record
 from orchestrator.kubelet.resize import requested, sizes
-from orchestrator.kubelet.settings import CRITICAL_PRIORITY, DISK_AVAILABLE, MEMORY_AVAILABLE, PIDS_AVAILABLE, Threshold
+from orchestrator.kubelet.settings import (
+    CRITICAL_PRIORITY,
+    DISK_AVAILABLE,
+    MEMORY_AVAILABLE,
+    PIDS_AVAILABLE,
+    SoftEviction,
+    Threshold,
+)
 
 MEMORY, DISK, INODES, PIDS = "memory", "ephemeral-storage", "inodes", "pids"
 MEMORY_PRESSURE, DISK_PRESSURE = "MemoryPressure", "DiskPressure"
@@ -41,6 +48,9 @@ class Shortage(NamedTuple):
     resource: str
     threshold: int
     available: int
+    signal: str
+    pod_grace_seconds: float | None = GRACE_SECONDS
+    """The most time that an evicted pod gets to end; None: its own grace period."""
 
 
 class Candidate(NamedTuple):
@@ -67,7 +77,25 @@ def shortages(readings: Mapping[str, Reading], thresholds: Mapping[str, Threshol
         if signal in readings and signal in thresholds:
             available, capacity = readings[signal]
             if available < (least := thresholds[signal].of(capacity)):
-                yield Shortage(condition, resource, least, available)
+                yield Shortage(condition, resource, least, available, signal)
+
+
+class SoftShortages:
+    """Remembers since when each soft threshold has been crossed without a break."""
+
+    def __init__(self, settings: SoftEviction) -> None:
+        self._settings = settings
+        self._since: dict[str, float] = {}
+
+    def overdue(self, found: Collection[Shortage], now: float) -> list[Shortage]:
+        """Those of the current shortages that have outlasted their grace period."""
+        self._since = {one.signal: self._since.get(one.signal, now) for one in found}
+        most = self._settings.max_pod_grace_seconds
+        return [
+            one._replace(pod_grace_seconds=None if most < 0 else max(most, GRACE_SECONDS))
+            for one in found
+            if now - self._since[one.signal] >= self._settings.grace_seconds[one.signal]
+        ]
 
 
 def is_critical(record: Record) -> bool:
@@ -100,7 +128,7 @@ def eviction(shortage: Shortage, chosen: Candidate) -> Verdict:
         f"The node was low on resource: {shortage.resource}. Threshold quantity: {threshold}, available: {available}. "
     )
     text += "" if counted else f"The pod was using {used}. "
-    return Verdict(EVICTED, text, GRACE_SECONDS, disruption=True)
+    return Verdict(EVICTED, text, shortage.pod_grace_seconds, disruption=True)
 
 
 def rejection(record: Record, conditions: Collection[str]) -> Verdict | None:

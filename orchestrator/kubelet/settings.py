@@ -40,6 +40,15 @@ class ImagePolicy(msgspec.Struct, frozen=True):
     """The time since its last use after which an image is deleted. 0: images stay while there is room."""
 
 
+class SoftEviction(msgspec.Struct, frozen=True):
+    """Thresholds that evict pods only after they have been crossed for the ``grace_seconds`` of their signal."""
+
+    thresholds: dict[str, Threshold] = {}
+    grace_seconds: dict[str, float] = {}
+    max_pod_grace_seconds: int = 0
+    """The most time that such a pod gets to end. Negative: its own grace period."""
+
+
 class NodeSettings(msgspec.Struct, frozen=True):
     """A size of 0 is that of the machine. The ``reserved`` amounts are not available to pods."""
 
@@ -64,6 +73,7 @@ class NodeSettings(msgspec.Struct, frozen=True):
 
     If empty, the node does not watch for a shutdown.
     """
+    eviction_soft: SoftEviction = SoftEviction()
 
 
 USUAL = NodeSettings()

@@ -80,6 +80,8 @@ def test_a_relative_path_begins_at_the_file(tmp_path: Path) -> None:
         ("registerWithTaints: ['a:NoSchedule']", "expected a mapping"),
         ("evictionHard: {memory: 1Gi}", "expected keys among memory.available"),
         ("evictionHard: {pid.available: 120%}", "expected 0% to 100%"),
+        ("evictionSoft: {pid.available: 10%}", "expected a duration for pid.available"),
+        ("evictionSoftGracePeriod: {pid: 1m}", "expected keys among memory.available"),
         ("allowedUnsafeSysctls: [vm.swappiness]", "each pod has for itself"),
         ("imageGCLowThresholdPercent: 90", "at most the high one, 85"),
         ("memory: 4", "an amount with a unit, such as 4Gi, found 4 bytes"),

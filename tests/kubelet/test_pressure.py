@@ -26,7 +26,7 @@ from orchestrator.kubelet.node import NodeConfig
 from orchestrator.kubelet.prober import SimulatedProber
 from orchestrator.kubelet.registrations import Registrations
 from orchestrator.kubelet.runtime.behaviour import Behaviours
-from orchestrator.kubelet.runtime.runtime import ContainerFigures, PodFigures, RuntimePod
+from orchestrator.kubelet.runtime.runtime import ContainerFigures, PodFigures, RuntimePod, State
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.settings import CRITICAL_PRIORITY
 from tests.kubelet.pods import container, manifest
@@ -195,3 +195,42 @@ async def test_few_process_ids_take_the_pod_of_the_lowest_priority(node: Node) -
     [(name, message)] = (await node.evicted()).items()
     assert (name, message.partition(".")[0]) == ("other", "The node was low on resource: pids")
     assert await node.conditions() == {"Ready", "PIDPressure"}
+
+
+SOFT = {"evictionSoft": {"memory.available": "1Gi"}, "evictionSoftGracePeriod": {"memory.available": "1m"}}
+
+
+@pytest.mark.parametrize("node", [SOFT], indirect=True)
+async def test_a_soft_threshold_evicts_only_after_its_grace_period_without_a_break(node: Node) -> None:
+    await node.run(greedy=(500, {}), small=(50, {}))
+    for available, seconds in ((500 * MIB, 50), (PLENTY, 10), (500 * MIB, 50)):
+        node.runtime.memory = available
+        await asyncio.sleep(seconds)
+        assert (await node.evicted(), await node.conditions()) == ({}, {"Ready", "MemoryPressure"})
+    await asyncio.sleep(2 * REFRESH_SECONDS)
+    [(name, message)] = (await node.evicted()).items()
+    assert name == "greedy"
+    assert "Threshold quantity: 1048576Ki, available: 512000Ki" in message
+
+
+@pytest.mark.parametrize("node", [SOFT], indirect=True)
+async def test_a_hard_threshold_does_not_wait_for_a_soft_one(node: Node) -> None:
+    await node.run(greedy=(500, {}))
+    node.runtime.memory = 50 * MIB
+    await asyncio.sleep(REFRESH_SECONDS)
+    assert "Threshold quantity: 102400Ki" in (await node.evicted())["greedy"]
+
+
+@pytest.mark.parametrize(
+    ("node", "seconds"),
+    [(SOFT | {"evictionMaxPodGracePeriod": most}, seconds) for most, seconds in ((0, 1), (20, 20), (90, 40), (-1, 40))],
+    indirect=["node"],
+)
+async def test_a_soft_eviction_limits_the_grace_period_of_the_pod(node: Node, seconds: int) -> None:
+    slow = container(lifecycle={"preStop": {"sleep": {"seconds": 40}}})
+    await node.run(slow=(500, {"containers": [slow], "terminationGracePeriodSeconds": 40}))
+    node.runtime.memory = 500 * MIB
+    await asyncio.sleep(REFRESH_SECONDS + 60 - 1 + seconds - 0.5)
+    assert [one.state for pod in await node.runtime.pods() for one in pod.containers] == [State.RUNNING]
+    await asyncio.sleep(3)
+    assert [*await node.evicted()] == ["slow"]
