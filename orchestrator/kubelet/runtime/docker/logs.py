@@ -78,8 +78,8 @@ class _Log:
     async def _follow(self, tail: str) -> AsyncGenerator[Entry, None]:
         """The entries of both streams, with timestamps.
 
-        Engines before Docker 23 can miss the rotation of a log file. They then send nothing more, and leave out the
-        rest when the container ends. So the log is requested again if its newest entry has not arrived.
+        Docker 20.10 can miss the rotation of a log file. It then sends nothing more, and leaves out the rest when the
+        container ends. So the log is requested again if its newest entry has not arrived.
         """
         options = LogOptions(follow=True, timestamps=True, since=self._options.since)
         position = Position(await self._newest() if tail == "0" else None)
