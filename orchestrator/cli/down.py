@@ -79,12 +79,29 @@ def stop(options: argparse.Namespace, data_dir: Path) -> int:
     wait(record, data_dir, deadline, podium("down --grace-period 0", options.data_dir))
     if was_killed(data_dir):
         raise CommandError(f"podium down: process {record.pid} crashed or was killed while it stopped; {remains}")
+    if not options.keep_containers:
+        end_former_nodes(data_dir, record.nodes)
     kept = " · its containers keep running" if options.keep_containers else ""
     print(
         f"Podium is down after {duration(time.monotonic() - began)}{kept} · "
         f"data in {data_dir} ({podium('reset', options.data_dir)} deletes it)"
     )
     return 0
+
+
+def end_former_nodes(data_dir: Path, nodes: int) -> None:
+    """End the pods of nodes that only an earlier daemon ran. Raises ``CommandError``."""
+    if sum(1 for folder in data_dir.glob("nodes/*") if folder.is_dir()) <= nodes:
+        return
+    import asyncio
+
+    from orchestrator.composition.remains import end_pods
+    from orchestrator.kubelet.runtime.errors import RuntimeFailure
+
+    try:
+        asyncio.run(end_pods(data_dir.expanduser().absolute()))
+    except RuntimeFailure as failure:
+        raise CommandError(f"podium down: pods of former nodes may still run: {failure.message}") from failure
 
 
 def was_killed(data_dir: Path) -> bool:

@@ -6,7 +6,7 @@ import argparse
 import asyncio
 from pathlib import Path
 
-from orchestrator.cli import members
+from orchestrator.cli import last_start, members
 from orchestrator.cli.hints import podium
 from orchestrator.cli.terminal import CommandError
 from orchestrator.daemon import datadir
@@ -14,7 +14,7 @@ from orchestrator.daemon import datadir
 MADE = (
     *("nftables", "joined"),
     *("store", "pki", "pods", "volumes", "claims", "nodes", "kubeconfig", "daemon.json", "daemon.log", "identity"),
-    *("service-range", "history", members.FOUNDERS, members.JOIN),
+    *("service-range", "history", members.FOUNDERS, members.JOIN, last_start.FILE),
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
 )
 """The files and folders that a cluster creates in its data directory."""
@@ -37,10 +37,7 @@ def run(options: argparse.Namespace) -> int:
     if not found:
         print(f"there is no cluster in {directory}")
         return 0
-    if not options.yes and input(f"delete all objects and volumes in {directory}? [y/N] ").strip().lower() not in (
-        "y",
-        "yes",
-    ):
+    if not options.yes and not _confirmed(directory):
         return 1
     containers = asyncio.run(_delete(every, found))
     for member in every[:-1]:
@@ -49,6 +46,15 @@ def run(options: argparse.Namespace) -> int:
     ended = f" and {containers} containers that still existed" if containers else ""
     print(f"deleted the cluster in {directory}{ended}")
     return 0
+
+
+def _confirmed(directory: Path) -> bool:
+    try:
+        answer = input(f"delete all objects and volumes in {directory}? [y/N] ")
+    except EOFError:
+        print()
+        raise CommandError("podium reset: found no answer in the input; --yes deletes without asking") from None
+    return answer.strip().lower() in ("y", "yes")
 
 
 async def _delete(directories: list[Path], found: list[Path]) -> int:

@@ -7,9 +7,11 @@ import json
 import sys
 import time
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
+from orchestrator.cli import last_start
 from orchestrator.cli.background import detach
 from orchestrator.cli.hints import podium, select
 from orchestrator.cli.terminal import CommandError, duration
@@ -69,7 +71,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     try:
-        config = configured(options)
+        options, config = with_last_start(options)
     except ConfigError as error:
         raise CommandError(f"podium up: {error}", code=2) from error
     if options.join:
@@ -93,13 +95,15 @@ def run(options: argparse.Namespace) -> int:
     if running is not None and running.stopping:
         wait = podium("down", config.data_dir)
         raise CommandError(f"podium up: Podium is stopping in {config.data_dir}; `{wait}` waits until it has")
+    remember = partial(last_start.write, config.data_dir, last_start.given(options))
     if running is None and not options.detach:
         from orchestrator.daemon.process import run as run_daemon
 
-        return run_daemon(config)
+        return run_daemon(config, started=remember)
     if running is None:
         began = time.monotonic()
         running = detach(config)
+        remember()
         print(running.came_up(time.monotonic() - began))
     else:
         print(f"Podium is up already · {running.url} · pid {running.pid}")
@@ -114,6 +118,25 @@ def run(options: argparse.Namespace) -> int:
         f"{podium('status', config.data_dir)} · {stop_words(options, config.data_dir)}"
     )
     return 0
+
+
+def with_last_start(options: argparse.Namespace) -> tuple[argparse.Namespace, ClusterConfig]:
+    """The options to start with, and their configuration. Raises ``ConfigError``.
+
+    Without any, those of the last start apply. Otherwise the user is told which of them no longer do.
+    """
+    config = configured(options)
+    assert config.data_dir is not None
+    if options.join or options.members != 1 or datadir.read_record(config.data_dir) is not None:
+        return options, config
+    last, now = last_start.read(config.data_dir), last_start.given(options)
+    if last and not now:
+        print(f"podium up: as at the last start, with {last_start.command_line(last)}", file=sys.stderr)
+        options = last_start.repeated(options, last, config.data_dir)
+        return options, configured(options)
+    if dropped := {name: value for name, value in last.items() if name not in now}:
+        print(f"podium up: unlike the last start, without {last_start.command_line(dropped)}", file=sys.stderr)
+    return options, config
 
 
 def up_together(options: argparse.Namespace, config: ClusterConfig) -> int:

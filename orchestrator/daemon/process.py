@@ -56,9 +56,9 @@ SWITCH_SECONDS = 2e-5
 """How long a busy event loop may keep the log's thread from running. The default of 5 ms delays every commit."""
 
 
-def run(config: ClusterConfig, ready: int | None = None) -> int:
+def run(config: ClusterConfig, ready: int | None = None, *, started: Callable[[], None] = lambda: None) -> int:
     """Run until a signal; returns the exit code. ``ready`` is a file descriptor to which the outcome of the start is
-    written."""
+    written. ``started`` is called once the cluster is up."""
     began = time.monotonic()
     tune()
     plain_logs()
@@ -68,7 +68,7 @@ def run(config: ClusterConfig, ready: int | None = None) -> int:
         config = with_own_range(_settle(config))
         made = make_aside(config, _url(config), time.time())
         with asyncio.Runner(loop_factory=new_loop) as runner:
-            runner.run(serve(config, ready, began, made))
+            runner.run(serve(config, ready, began, made, started))
     except StartError as error:
         say_ready(ready, {"error": str(error)})
         print(f"podium up: {error}", file=sys.stderr)
@@ -111,7 +111,13 @@ def _cluster_type(config: ClusterConfig) -> type[Cluster]:
     return Plain
 
 
-async def serve(config: ClusterConfig, ready: int | None, began: float, made: Callable[[], object]) -> None:
+async def serve(
+    config: ClusterConfig,
+    ready: int | None,
+    began: float,
+    made: Callable[[], object],
+    started: Callable[[], None] = lambda: None,
+) -> None:
     """Run one daemon. ``made`` waits for the keys that a child process creates. Raises StartError."""
     from orchestrator.composition.pki import prepare
 
@@ -138,6 +144,7 @@ async def serve(config: ClusterConfig, ready: int | None, began: float, made: Ca
         await cluster.system.spawn(member_spec(Housekeeper, "housekeeper"))
         record = _record(config, url, cluster.node_factory.runtime, cluster.node_factory.note, time.monotonic() - began)
         write_record(directory, record)
+        started()
         say_ready(ready, {"url": url})
         if ready is None:
             print(f"{record.came_up(record.startup_seconds)}\nCtrl-C stops it", flush=True)

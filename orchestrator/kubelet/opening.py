@@ -9,6 +9,7 @@ from typing import Any, Protocol, runtime_checkable
 from actors import Context, Refused, temporary
 from orchestrator.client.node import OpenAttach, Opened, OpenExec, OpenLog, OpenPort
 from orchestrator.kubelet.dialing import Localhosts, Networks, connect
+from orchestrator.kubelet.phase import is_terminal
 from orchestrator.kubelet.record import Record
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Container, LogOptions, Runtime, State
@@ -86,6 +87,9 @@ def _logged(message: OpenLog, record: Record) -> Container:
         raise Refused("not-running", text)
     if record.pod().container(name) is None:
         raise Refused("not-found", f"container {name} is not valid for pod {record.name}")
+    if is_terminal(record.pod()):
+        text = f'container "{name}" in pod "{record.name}" is terminated, and the node has no log of it'
+        raise Refused("not-running", text)
     raise Refused("not-running", f'container "{name}" in pod "{record.name}" is waiting to start: {_why(record, name)}')
 
 

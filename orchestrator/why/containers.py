@@ -177,7 +177,9 @@ def _crash(pod: Object, container: Object, status: Object, waiting: Object) -> S
         running = bool(state.get("running") or state.get("waiting"))
         said = telling((yield from log(pod, container["name"], previous=running and count > 0)))
     details = "".join(f": {text}" for text in (meaning, said) if text)
-    return Reason(f"{name} ended with exit code {code}{details}{times}", f"Read its log: {logs}")
+    never_ran = ended.get("reason") == "StartError"
+    remedy = "Correct its command, image or mounts." if never_ran else f"Read its log: {logs}"
+    return Reason(f"{name} ended with exit code {code}{details}{times}", remedy)
 
 
 def why_not_ready(pod: Object) -> Search[Reason | None]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import os
 import shutil
 from pathlib import Path
@@ -65,3 +66,11 @@ def test_files_of_another_user_are_named(
     assert capsys.readouterr().err.startswith(
         f"podium reset: {tmp_path}/claims: there are files of another user; repeat it when Docker answers"
     )
+
+
+def test_without_an_answer_nothing_is_deleted(tmp_path, capsys, monkeypatch):
+    fill(tmp_path)
+    monkeypatch.setattr("sys.stdin", io.StringIO())
+    assert main(["reset", "--data-dir", str(tmp_path)]) == 1
+    assert "--yes" in capsys.readouterr().err
+    assert (tmp_path / "store").exists()

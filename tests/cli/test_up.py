@@ -1,4 +1,4 @@
-"""``podium up`` where a daemon runs already."""
+"""``podium up`` where a daemon runs already, or has run before."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.cli import up
 from orchestrator.cli.main import main
 from orchestrator.daemon.config import ClusterConfig, document
 from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, write_record
@@ -39,3 +40,46 @@ def test_up_says_which_settings_do_not_change(
     lines = capsys.readouterr().out.splitlines()
     assert lines[0].startswith("Podium is up already")
     assert (lines[1].startswith(kept) and f"podium down --data-dir {running}" in lines[1]) if kept else len(lines) == 2
+
+
+@pytest.fixture
+def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]):
+    """Runs ``podium up`` without its daemon. Returns the configuration and what the command remarked."""
+    started = []
+
+    def detach(config):
+        started.append(config)
+        return DaemonRecord(0, 0, "https://x", config.nodes, config.runtime, "", "", 0.1)
+
+    def start(*options):
+        assert main(["up", "--detach", "--data-dir", str(tmp_path), *options]) == 0
+        return started[-1], capsys.readouterr().err
+
+    monkeypatch.setattr(up, "detach", detach)
+    return start
+
+
+def test_without_options_those_of_the_last_start_apply(start, tmp_path, monkeypatch):
+    (tmp_path / "my file.yaml").write_text("clusterDomain: a.test")
+    monkeypatch.chdir(tmp_path)
+    first, said = start("--nodes", "2", "--listen", "127.0.0.1:7002", "--tls-san", "a", "--config", "my file.yaml")
+    assert said == ""
+    monkeypatch.chdir("/")
+    words = f"--nodes 2 --listen 127.0.0.1:7002 --tls-san a --config '{tmp_path}/my file.yaml'"
+    for _ in range(2):
+        assert start() == (first, f"podium up: as at the last start, with {words}\n")
+    (tmp_path / "my file.yaml").write_text("clusterDomain: b.test")
+    assert start()[0].cluster_domain == "b.test"
+
+
+def test_new_options_replace_all_of_the_last_start(start):
+    start("--nodes", "2", "--runtime", "process")
+    config, said = start("--nodes", "3")
+    assert (config.nodes, config.runtime) == (3, "auto")
+    assert said == "podium up: unlike the last start, without --runtime process\n"
+    assert start()[0] == config
+
+
+def test_a_damaged_record_of_options_is_ignored(start, tmp_path):
+    (tmp_path / "options.json").write_bytes(b"\xff[")
+    assert start()[0].nodes == 1

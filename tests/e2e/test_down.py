@@ -99,6 +99,27 @@ def test_reset_removes_what_a_killed_daemon_left(own: Daemon) -> None:
     assert not list(own.data_dir.glob("[!.]*"))
 
 
+def test_a_start_without_options_has_the_same_nodes_and_down_ends_those_of_earlier_starts(own: Daemon) -> None:
+    own.down()
+    own.nodes = 2
+    own.up()
+    for name, script, policy in (("far", "exec sleep 600", "Always"), ("done", "echo hello", "Never")):
+        container = workloads.shell(own.runtime, script)
+        own.apply(json.dumps(workloads.pod(name, container, nodeName="node-2", restartPolicy=policy)))
+    own.kubectl("wait", "pod/done", "--for=jsonpath={.status.phase}=Succeeded")
+    own.down()
+    assert f":{own.port} · 2 nodes · {own.runtime} runtime" in own.podium("up", "-d", "--data-dir", str(own.data_dir))
+    own.wait("the pod", lambda: own.kubectl("exec", "far", "--", "sh", "-c", "echo here"))
+    with pytest.raises(CommandFailed, match="is terminated, and the node has no log of it"):
+        own.kubectl("logs", "done")
+    own.kill()
+    own.nodes = 1
+    own.up()
+    assert containers(own)
+    own.down()
+    assert containers(own) == []
+
+
 def containers(daemon: Daemon) -> list[str]:
     """The engine's containers of this data directory, and processes that run in it."""
     owner = hashlib.sha256(str(daemon.data_dir).encode()).hexdigest()[:12]

@@ -28,7 +28,7 @@ class Entries:
     def __init__(self, *, tty: bool, timestamps: bool) -> None:
         self._tty = tty
         self._timestamps = timestamps
-        self._rest = b""
+        self._rest = bytearray()
 
     def feed(self, data: bytes) -> list[Entry]:
         """The entries that are complete now."""
@@ -40,16 +40,15 @@ class Entries:
 
     def end(self) -> list[Entry]:
         """The last line of a terminal, if it has no newline."""
-        text, self._rest = self._rest, b""
+        text = self._take(len(self._rest))
         return [self._entry(1, text)] if text and self._tty else []
 
     def _framed(self) -> Entry | None:
         end = HEADER_BYTES + int.from_bytes(self._rest[4:HEADER_BYTES], "big")
         if len(self._rest) < max(end, HEADER_BYTES):
             return None
-        stream, text = self._rest[0], self._rest[HEADER_BYTES:end]
-        self._rest = self._rest[end:]
-        return self._entry(stream, text)
+        frame = self._take(end)
+        return self._entry(frame[0], frame[HEADER_BYTES:])
 
     def _bare(self) -> Entry | None:
         start = self._rest.find(b" ") + 1 if self._timestamps else 0
@@ -57,8 +56,12 @@ class Entries:
         if (self._timestamps and not start) or (newline < 0 and len(self._rest) < start + ENTRY_BYTES):
             return None
         end = newline + 1 if newline >= 0 else start + ENTRY_BYTES
-        text, self._rest = self._rest[:end], self._rest[end:]
-        return self._entry(1, text)
+        return self._entry(1, self._take(end))
+
+    def _take(self, size: int) -> bytes:
+        taken = bytes(self._rest[:size])
+        del self._rest[:size]
+        return taken
 
     def _entry(self, stream: int, text: bytes) -> Entry:
         if not self._timestamps or not text[:1].isdigit():

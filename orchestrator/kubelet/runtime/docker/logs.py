@@ -41,9 +41,10 @@ async def read_log(docker: aiodocker.Docker, container_id: str, options: LogOpti
         shown = await docker.containers.container(container_id).show()
         log = _Log(docker, container_id, options, tty=bool(shown["Config"]["Tty"]))
         lines, left = Lines(), options.limit_bytes
-        async with contextlib.aclosing(log.wanted()) as entries:
-            async for entry in entries:
-                data = lines.show(entry)
+        async with contextlib.aclosing(log.wanted()) as batches:
+            async for batch in batches:
+                if not (data := b"".join(map(lines.show, batch))):
+                    continue
                 yield data if left is None else data[:left]
                 if left is not None:
                     left -= len(data)
@@ -58,24 +59,25 @@ class _Log:
         self._options = options
         self._tty = tty
 
-    async def wanted(self) -> AsyncGenerator[Entry, None]:
+    async def wanted(self) -> AsyncGenerator[list[Entry], None]:
         options = self._options
         held = None if options.tail_lines is None else await self._tail(options.tail_lines)
         if options.follow:
-            async with contextlib.aclosing(self._follow("all" if held is None else str(len(held)))) as entries:
-                async for entry in entries:
-                    if options.stream != ("Stderr" if entry.stream == STDOUT else "Stdout"):
-                        yield entry if options.timestamps else entry._replace(time=b"")
+            async with contextlib.aclosing(self._follow("all" if held is None else str(len(held)))) as batches:
+                async for batch in batches:
+                    yield [
+                        entry if options.timestamps else Entry(entry.stream, b"", entry.text)
+                        for entry in batch
+                        if options.stream != ("Stderr" if entry.stream == STDOUT else "Stdout")
+                    ]
         elif held is None:
             async with contextlib.aclosing(self._read("all", options)) as batches:
                 async for batch in batches:
-                    for entry in batch:
-                        yield entry
+                    yield batch
         else:
-            for entry in held:
-                yield entry
+            yield held
 
-    async def _follow(self, tail: str) -> AsyncGenerator[Entry, None]:
+    async def _follow(self, tail: str) -> AsyncGenerator[list[Entry], None]:
         """The entries of both streams, with timestamps.
 
         Docker 20.10 can miss the rotation of a log file. It then sends nothing more, and leaves out the rest when the
@@ -87,9 +89,7 @@ class _Log:
             ended = False
             async with contextlib.aclosing(self._read(tail, options)) as batches:
                 async for batch in batches:
-                    for entry in batch:
-                        if position.advance(entry):
-                            yield entry
+                    yield [entry for entry in batch if position.advance(entry)]
                     if not batch and await self._is_ahead_of(position):
                         break
                 else:
