@@ -105,10 +105,10 @@ class _Log:
 
     async def _newest(self) -> Entry | None:
         """The last entry; None if there is none, or if the container is gone."""
+        found: list[Entry] = []
         with engine("LogFailed", gone_is_fine=True):
             found = await self._all("1", LogOptions(timestamps=True, since=self._options.since))
-            return found[-1] if found and found[-1].time else None
-        return None
+        return found[-1] if found and found[-1].time else None
 
     async def _tail(self, lines: int) -> list[Entry]:
         """The log entries of the last ``lines`` lines. The engine counts entries, and a long line has several."""
