@@ -3,7 +3,7 @@
 Called by ``apiserver``; components use its constants. May import ``orchestrator.apimachinery``.
 
 To add or change the defaults or the validation of a kind, edit the ``Rules`` at the end of its group's module:
-``apps.py``, ``batch.py``, ... (for the core group ``core/``, a module for each family of kinds). ``default`` sets
+``batch.py``, ``rbac.py``, ... (in ``core/`` and ``apps/``, a module for each family of kinds). ``default`` sets
 defaults in place, ``check`` returns the errors of an object, ``check_update`` those of a change. A new module must be
 listed in ``rules.py``, or in ``core/__init__.py``. Kinds without a module get generic rules.
 

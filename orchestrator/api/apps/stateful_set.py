@@ -1,0 +1,171 @@
+"""Defaults, validation and table columns of StatefulSet."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from orchestrator.api.apps.workload import check_template
+from orchestrator.api.cells import age_of, columns, container_cells, name_of
+from orchestrator.api.core.disabled_fields import OF_WORKLOAD
+from orchestrator.api.core.pod_claim_templates import check_claim_template
+from orchestrator.api.core.pod_defaults import default_claim_spec, default_template
+from orchestrator.api.core.volume_warnings import claim_fractions
+from orchestrator.api.core.warnings import template_warnings
+from orchestrator.api.counts import (
+    above_hundred,
+    is_unusable,
+    is_zero,
+    not_negative,
+    number_or_percent,
+    selector_of_template,
+)
+from orchestrator.api.strategy import Rules, setdefault, spec_changed
+from orchestrator.api.workload_rules import WorkloadRules
+from orchestrator.api.workload_status import (
+    check_stateful_set_status,
+)
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import (
+    FieldError,
+    Path,
+    immutable,
+    invalid,
+    not_supported,
+)
+from orchestrator.apimachinery.names import dns_label
+
+_SPEC = Path("spec")
+_CLAIM_TYPE = {"apiVersion": "v1", "kind": "PersistentVolumeClaim"}
+_STATEFUL_FIXED = ("selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy")
+
+
+def default_stateful_set(obj: Object) -> None:
+    spec = obj.setdefault("spec", {})
+    setdefault(spec, "podManagementPolicy", "OrderedReady")
+    strategy = spec.setdefault("updateStrategy", {})
+    if not strategy.get("type"):
+        strategy["type"] = "RollingUpdate"
+        strategy.setdefault("rollingUpdate", {})
+    if strategy["type"] == "RollingUpdate" and strategy.get("rollingUpdate") is not None:
+        setdefault(strategy["rollingUpdate"], "partition", 0)
+        setdefault(strategy["rollingUpdate"], "maxUnavailable", 1)
+    if spec.get("ordinals") is not None:
+        setdefault(spec["ordinals"], "start", 0)
+    retention = spec.setdefault("persistentVolumeClaimRetentionPolicy", {})
+    for key in ("whenDeleted", "whenScaled"):
+        setdefault(retention, key, "Retain")
+    setdefault(spec, "replicas", 1)
+    setdefault(spec, "revisionHistoryLimit", 10)
+    default_template(spec.setdefault("template", {}))
+    for claim in spec.get("volumeClaimTemplates") or ():
+        claim.update(_CLAIM_TYPE)
+        claim.setdefault("metadata", {})
+        default_claim_spec(claim.setdefault("spec", {}))
+        claim.setdefault("status", {}).setdefault("phase", "Pending")
+
+
+def _as_controlled(spec: Object) -> Object:
+    """A StatefulSet's ``spec`` with its pod template as the controller uses it: it sets the host name and the
+    subdomain itself, and each claim template replaces the volume of its name."""
+    template = spec.get("template") or {}
+    pod = {key: value for key, value in (template.get("spec") or {}).items() if key not in ("hostname", "subdomain")}
+    names = dict.fromkeys((claim.get("metadata") or {}).get("name") for claim in spec.get("volumeClaimTemplates") or ())
+    claimed = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in names]
+    pod["volumes"] = claimed + [volume for volume in pod.get("volumes") or () if volume.get("name") not in names]
+    return {**spec, "template": {**template, "spec": pod}}
+
+
+def _check_claim_templates(obj: Object) -> list[FieldError]:
+    """Only for a new StatefulSet: they are immutable."""
+    claims, path = obj["spec"].get("volumeClaimTemplates") or (), _SPEC.child("volumeClaimTemplates")
+    return [each for position, claim in enumerate(claims) for each in check_claim_template(claim, path.index(position))]
+
+
+def check_stateful_set(obj: Object) -> list[FieldError]:
+    spec = obj.get("spec") or {}
+    errors: list[FieldError] = []
+    if spec.get("podManagementPolicy") not in ("OrderedReady", "Parallel"):
+        text = "must be 'OrderedReady' or 'Parallel'"
+        errors.append(invalid(_SPEC.child("podManagementPolicy"), spec.get("podManagementPolicy"), text))
+    errors.extend(_check_stateful_strategy(spec.get("updateStrategy") or {}, _SPEC.child("updateStrategy")))
+    retention = spec.get("persistentVolumeClaimRetentionPolicy") or {}
+    for key in ("whenDeleted", "whenScaled"):
+        if retention.get(key) not in ("Retain", "Delete"):
+            path = _SPEC.child("persistentVolumeClaimRetentionPolicy", key)
+            errors.append(not_supported(path, retention.get(key), ("Retain", "Delete")))
+    errors.extend(not_negative(spec, _SPEC, "replicas", "minReadySeconds"))
+    if (spec.get("ordinals") or {}).get("start", 0) < 0:
+        errors.extend(not_negative(spec["ordinals"], _SPEC.child("ordinals"), "start"))
+    if name := spec.get("serviceName"):
+        errors.extend(invalid(_SPEC.child("serviceName"), name, text) for text in dns_label(name))
+    errors.extend(selector_of_template(spec, "statefulset", _SPEC, unusable=""))
+    if not is_unusable(spec.get("selector")):
+        errors.extend(check_template(_as_controlled(spec), "StatefulSet"))
+    return errors
+
+
+def _check_stateful_strategy(strategy: Object, path: Path) -> list[FieldError]:
+    kind, rolling, place = strategy.get("type"), strategy.get("rollingUpdate"), path.child("rollingUpdate")
+    if kind not in ("OnDelete", "RollingUpdate"):
+        return [invalid(path, strategy, "must be 'RollingUpdate' or 'OnDelete'")]
+    if rolling is None:
+        return []
+    if kind == "OnDelete":
+        return [invalid(place, rolling, "only allowed for updateStrategy 'RollingUpdate'")]
+    errors = not_negative(rolling, place, "partition")
+    unavailable = rolling.get("maxUnavailable")
+    if unavailable is not None:
+        errors.extend(number_or_percent(unavailable, place.child("maxUnavailable")))
+        if is_zero(unavailable):
+            errors.append(invalid(place.child("maxUnavailable"), unavailable, "cannot be 0"))
+        errors.extend(above_hundred(unavailable, place.child("maxUnavailable")))
+    return errors
+
+
+def _check_stateful_update(new: Object, old: Object) -> list[FieldError]:
+    after, before = new.get("spec") or {}, old.get("spec") or {}
+    if claims := before.get("volumeClaimTemplates"):  # earlier versions stored the type that the client gave
+        before = {**before, "volumeClaimTemplates": [claim | _CLAIM_TYPE for claim in claims]}
+    return [each for key in _STATEFUL_FIXED for each in immutable(_SPEC.child(key), after.get(key), before.get(key))]
+
+
+def _stateful_set_row(obj: Object, now: float) -> list[Any]:
+    spec, status = obj.get("spec") or {}, obj.get("status") or {}
+    ready = f"{status.get('readyReplicas') or 0}/{spec.get('replicas') or 0}"
+    return [name_of(obj), ready, age_of(obj, now), *container_cells((spec.get("template") or {}).get("spec"))]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _StatefulSetRules(WorkloadRules):
+    def warnings(self, new: Object, old: Object | None) -> list[str]:
+        """Every write repeats the warnings that are not about the pod template."""
+        found, spec = Rules.warnings(self, new, old), new["spec"]
+        for position, claim in enumerate(spec.get("volumeClaimTemplates") or ()):
+            path = _SPEC.child("volumeClaimTemplates").index(position)
+            found += claim_fractions(claim, path if old is None else path.child("Spec"))
+        if (spec.get("revisionHistoryLimit") or 0) < 0:
+            text = "a negative value retains all historical revisions; a value >= 0 is recommended"
+            found.append(f"spec.revisionHistoryLimit: {text}")
+        return found
+
+
+RULES = (
+    _StatefulSetRules(
+        group="apps",
+        kind="StatefulSet",
+        name_rule=dns_label,
+        has_status=True,
+        counts=spec_changed,
+        default=default_stateful_set,
+        create=OF_WORKLOAD.create,
+        update=OF_WORKLOAD.update,
+        check=check_stateful_set,
+        check_new=_check_claim_templates,
+        warn=template_warnings(),
+        check_update=_check_stateful_update,
+        check_status=check_stateful_set_status,
+        columns=columns("Name", "Ready", "Age", "Containers*", "Images*"),
+        row=_stateful_set_row,
+    ),
+)
