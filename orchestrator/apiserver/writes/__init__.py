@@ -5,9 +5,10 @@
 3. ``write``: the record that holds the state of one write through all later steps.
 4. ``queue``: the order of writes, and what is done together.
 5. ``cache``: a write that equals an earlier one, except for name, uid or address, reuses its result (``pieces``).
-6. ``stages``: all other writes pass admission, preparation and validation; ``sameness`` detects no-op writes.
+6. ``plan``, ``stages``: all other writes pass admission, preparation and validation.
 7. ``create``, ``update``, ``patch``, ``status``, ``delete`` (``delete_options``): what the verbs do to an object.
-8. ``commit``: one proposal to the store, conflicts and retries.
+8. ``change``: what the store has to do; ``sameness`` detects no-op writes.
+9. ``commit``: one proposal to the store, conflicts and retries.
 
 ``known`` has the last known values of objects, ``collection`` deletes what a list finds. Plugins are in ``admission``;
 bindings, scales, evictions and other subresources are in ``special``.

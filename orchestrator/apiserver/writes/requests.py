@@ -23,8 +23,9 @@ from orchestrator.apiserver.fairness import Seats, Slot
 from orchestrator.apiserver.served import resource_of
 from orchestrator.apiserver.versions import in_requested_version
 from orchestrator.apiserver.writes.delete_options import delete_options
+from orchestrator.apiserver.writes.plan import Plan
 from orchestrator.apiserver.writes.queue import Queue
-from orchestrator.apiserver.writes.stages import Plan, Stages
+from orchestrator.apiserver.writes.stages import Stages
 from orchestrator.apiserver.writes.table import action_of, key_of
 from orchestrator.apiserver.writes.write import Action, Answers, Write
 from orchestrator.client.protocol import (

@@ -65,7 +65,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
     call: Call
     action: Action
     plan: Any
-    """The stages that apply to this write (``stages.Plan``)."""
+    """The stages that apply to this write (``plan.Plan``)."""
     key: str
     """Its key in the store; it ends with a slash while the name is yet to be generated."""
     held: str = ""
