@@ -90,7 +90,8 @@ def _check(obj: Object) -> list[FieldError]:
         text = "kind and listKind may not be the same"
         errors.append(invalid(_SPEC.child("names", "listKind"), names["listKind"], text))
     errors.extend(_check_versions(spec.get("versions") or []))
-    errors.extend(conversion_errors(spec.get("conversion") or {"strategy": "None"}, _SPEC.child("conversion")))
+    if spec.get("conversion") is not None:
+        errors.extend(conversion_errors(spec["conversion"], _SPEC.child("conversion")))
     if spec.get("preserveUnknownFields"):
         text = "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead"
         errors.append(invalid(_SPEC.child("preserveUnknownFields"), True, text))
@@ -214,6 +215,8 @@ class _DefinitionRules(Rules):
         """Ignores what an earlier release may have accepted: the errors that the stored schemas have too, and CEL cost
         errors in unchanged schemas."""
         errors = Rules.validate_update(self, new, old)
+        if all((each.get("spec") or {}).get("conversion") == {} for each in (new, old)):  # Earlier versions stored it.
+            errors = [each for each in errors if each.field != "spec.conversion.strategy"]
         if any(map(_in_schema, errors)):
             stored = set(map(_in_schema, _check(old))) - {""}
             errors = [each for each in errors if is_cost_error(each) or _in_schema(each) not in stored]

@@ -16,6 +16,8 @@ from orchestrator.apimachinery.quantity import compare
 
 _SPEC = Path("spec")
 DEFAULT_UTILIZATION = 80
+METRICS = "autoscaling.alpha.kubernetes.io/metrics"
+"""The annotation in which ``autoscaling/v1`` has all metrics but the CPU utilization."""
 _SHOWN_METRICS = 2
 _UNKNOWN = "<unknown>"
 _UP: Object = {
@@ -40,6 +42,8 @@ def default_autoscaler(obj: Object) -> None:
     spec = obj.setdefault("spec", {})
     setdefault(spec, "minReplicas", 1)
     if obj.get("apiVersion") == "autoscaling/v1":
+        if METRICS not in ((obj.get("metadata") or {}).get("annotations") or ()):
+            setdefault(spec, "targetCPUUtilizationPercentage", DEFAULT_UTILIZATION)
         return
     if not spec.get("metrics"):
         target = {"type": "Utilization", "averageUtilization": DEFAULT_UTILIZATION}

@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 import orjson
 
+from orchestrator.api.autoscaling import METRICS
 from orchestrator.api.custom.catalog import Catalog
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
@@ -60,7 +61,6 @@ def event_from_core(event: Object) -> Object:
 
 
 CPU_UTILIZATION = "targetCPUUtilizationPercentage"
-METRICS = "autoscaling.alpha.kubernetes.io/metrics"
 CURRENT_METRICS = "autoscaling.alpha.kubernetes.io/current-metrics"
 CONDITIONS = "autoscaling.alpha.kubernetes.io/conditions"
 BEHAVIOR = "autoscaling.alpha.kubernetes.io/behavior"

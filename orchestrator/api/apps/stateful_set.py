@@ -42,6 +42,7 @@ _STATEFUL_FIXED = ("selector", "volumeClaimTemplates", "serviceName", "podManage
 
 def default_stateful_set(obj: Object) -> None:
     spec = obj.setdefault("spec", {})
+    setdefault(spec, "serviceName", "")
     setdefault(spec, "podManagementPolicy", "OrderedReady")
     strategy = spec.setdefault("updateStrategy", {})
     if not strategy.get("type"):
@@ -123,10 +124,21 @@ def _check_stateful_strategy(strategy: Object, path: Path) -> list[FieldError]:
     return errors
 
 
+def _current_spec(stored: Object) -> Object:
+    """The spec as it would be stored today. Earlier versions left out an empty ``serviceName``, and kept the type that
+    the client gave a claim template."""
+    spec: Object = {"serviceName": "", **(stored.get("spec") or {})}
+    if claims := spec.get("volumeClaimTemplates"):
+        spec["volumeClaimTemplates"] = [claim | _CLAIM_TYPE for claim in claims]
+    return spec
+
+
+def _stateful_set_changed(new: Object, old: Object) -> bool:
+    return spec_changed(new, old) and _current_spec(new) != _current_spec(old)
+
+
 def _check_stateful_update(new: Object, old: Object) -> list[FieldError]:
-    after, before = new.get("spec") or {}, old.get("spec") or {}
-    if claims := before.get("volumeClaimTemplates"):  # earlier versions stored the type that the client gave
-        before = {**before, "volumeClaimTemplates": [claim | _CLAIM_TYPE for claim in claims]}
+    after, before = _current_spec(new), _current_spec(old)
     return [each for key in _STATEFUL_FIXED for each in immutable(_SPEC.child(key), after.get(key), before.get(key))]
 
 
@@ -156,7 +168,7 @@ RULES = (
         kind="StatefulSet",
         name_rule=dns_label,
         has_status=True,
-        counts=spec_changed,
+        counts=_stateful_set_changed,
         default=default_stateful_set,
         create=OF_WORKLOAD.create,
         update=OF_WORKLOAD.update,

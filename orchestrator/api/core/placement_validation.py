@@ -74,7 +74,17 @@ def validate_node_selector(selector: Object, path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     for position, term in enumerate(terms):
         _validate_node_term(term, place.index(position), errors)
+        _validate_node_values(term, place.index(position), errors)
     return errors
+
+
+def _validate_node_values(term: Object, path: Path, errors: list[FieldError]) -> None:
+    """Only a required term must have label values; a preferred one may have any text."""
+    for position, need in enumerate(term.get("matchExpressions") or ()):
+        for number, value in enumerate(need.get("values") or ()):
+            if texts := label_value(value):
+                place = path.child("matchExpressions").index(position).child("values").index(number)
+                errors.extend(invalid(place, value, text) for text in texts)
 
 
 def _validate_node_term(term: Object, path: Path, errors: list[FieldError]) -> None:

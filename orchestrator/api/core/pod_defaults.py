@@ -249,7 +249,7 @@ def canonicalize_one(holder: Object, key: str) -> None:
 
 def default_claim_spec(spec: Object) -> None:
     """Sets the defaults in the spec of a PersistentVolumeClaim or of its template."""
-    if not spec.get("volumeMode"):
+    if spec.get("volumeMode") is None:
         spec["volumeMode"] = "Filesystem"
     if spec.get("resources"):
         canonicalize_resources(spec["resources"])

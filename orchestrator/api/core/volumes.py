@@ -44,8 +44,7 @@ def default_volume(obj: Object) -> None:
     spec = obj.setdefault("spec", {})
     if not spec.get("persistentVolumeReclaimPolicy"):
         spec["persistentVolumeReclaimPolicy"] = "Retain"
-    if not spec.get("volumeMode"):
-        spec["volumeMode"] = "Filesystem"
+    setdefault(spec, "volumeMode", "Filesystem")
     spec.update(sources_of(spec))
     canonicalize(spec.get("capacity"))
 
@@ -190,7 +189,7 @@ def _check_volume(obj: Object) -> list[FieldError]:
 
 def _check_use(spec: Object) -> list[FieldError]:
     """Validates where and how the volume can be used."""
-    errors = _check_affinity(spec.get("nodeAffinity"))
+    errors: list[FieldError] = []
     if next(iter(sources_of(spec)), "") == "local" and "nodeAffinity" not in spec:
         errors.append(required(_SPEC.child("nodeAffinity"), "Local volume requires node affinity"))
     name = spec.get("storageClassName")
@@ -202,9 +201,11 @@ def _check_use(spec: Object) -> list[FieldError]:
 
 
 def _check_new_volume(obj: Object) -> list[FieldError]:
-    """The source is immutable, so it is validated once: a volume that an earlier release accepted can still bind."""
+    """Source and node affinity are immutable, so they are validated once: a volume that an earlier release accepted
+    can still bind."""
     spec = obj.get("spec") or {}
-    return source_errors(spec, _SPEC) + _check_recycling(spec) + _check_attributes(spec)
+    errors = _check_affinity(spec.get("nodeAffinity")) + source_errors(spec, _SPEC)
+    return errors + _check_recycling(spec) + _check_attributes(spec)
 
 
 def _check_recycling(spec: Object) -> list[FieldError]:
@@ -254,6 +255,8 @@ def _check_volume_update(new: Object, old: Object) -> list[FieldError]:
         )
     errors.extend(immutable("volumeMode", new_spec.get("volumeMode"), old_spec.get("volumeMode")))
     affinity = new_spec.get("nodeAffinity")
+    if affinity != old_spec.get("nodeAffinity"):
+        errors.extend(_check_affinity(affinity))
     if old_spec.get("nodeAffinity") not in (None, affinity):
         text = f"{IMMUTABLE}, except for updating from beta label to GA"
         errors.append(invalid("nodeAffinity", affinity, text))

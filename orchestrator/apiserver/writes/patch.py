@@ -204,7 +204,6 @@ def _apply(call: Call, old: Object | None, kinds: Catalog) -> Object:
             raise unnamed(call)
     else:
         metadata.setdefault("name", call.name)
-        _names_revision(call, metadata, old)
     owned = apply_owned(kinds, call, old, applied)
     merged = _converted(call, applied, owned, kinds)
     _report_duplicates(call)
@@ -215,6 +214,7 @@ def _apply(call: Call, old: Object | None, kinds: Catalog) -> Object:
         for key in SYSTEM_METADATA:
             merged["metadata"].pop(key, None)
     else:
+        _names_revision(call, metadata, old)  # As upstream, conflicts of managers are reported first.
         keep_server_metadata(merged, old)
         if metadata.get("uid"):  # A changed uid is left for the validation to refuse.
             merged["metadata"]["uid"] = metadata["uid"]

@@ -27,7 +27,7 @@ def validate(write: Write, earlier: Sequence[FieldError] = ()) -> None:
         resource = write.plan.stored
         raise errors.invalid(resource.group, resource.kind, write.new["metadata"].get("name", ""), [*earlier, *found])
     its = rules_of(write.plan.checked)
-    if its.warn is not None and not write.call.subresource:
+    if its.warn is not None and write.call.subresource in ("", "scale"):
         write.call.warnings.extend(its.warnings(write.new, write.old))
     elif its.warn_status is not None and write.call.subresource == "status":
         write.call.warnings.extend(its.warn_status(write.new))

@@ -1,0 +1,79 @@
+"""Objects that the rules now refuse or complete, and that an earlier version stored: they stay updatable."""
+
+from __future__ import annotations
+
+import pytest
+
+from orchestrator.api.rules import rules
+from orchestrator.apimachinery.copying import deep
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import FieldError
+from tests.api.making import make
+
+TERM = {"matchExpressions": [{"key": "zone", "operator": "In", "values": ["north", "far north"]}]}
+VALUE = "nodeSelectorTerms[0].matchExpressions[0].values[1]"
+STORAGE = {"accessModes": ["ReadWriteOnce"]}
+VOLUME = {**STORAGE, "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/data"}}
+CLAIM = {**STORAGE, "resources": {"requests": {"storage": "1Gi"}}}
+POD = {"containers": [{"name": "c", "image": "db"}]}
+
+
+def made(api_version: str, kind: str, spec: Object, name: str = "a") -> tuple[Object, list[str]]:
+    obj, errors = make({"metadata": {"name": name}, "spec": spec}, api_version, kind)
+    return obj, fields(errors)
+
+
+def updated(old: Object, **changes: object) -> tuple[Object, list[str]]:
+    its, new = rules(old["apiVersion"].rpartition("/")[0], old["kind"]), deep(old)
+    new["spec"].update(changes)
+    its.default(new)
+    its.prepare_update(new, old)
+    return new, fields(its.validate_update(new, old))
+
+
+def fields(errors: list[FieldError]) -> list[str]:
+    return [each.field for each in errors]
+
+
+def test_the_node_affinity_of_a_volume_needs_label_values_when_it_is_set() -> None:
+    affinity = {"required": {"nodeSelectorTerms": [TERM]}}
+    stored, wrong = made("v1", "PersistentVolume", {**VOLUME, "nodeAffinity": affinity})
+    assert wrong == [f"spec.nodeAffinity.required.{VALUE}"]
+    assert updated(made("v1", "PersistentVolume", VOLUME)[0], nodeAffinity=affinity)[1] == wrong
+    assert updated(stored, claimRef={"namespace": "default", "name": "data"})[1] == []
+
+
+def test_only_the_required_node_affinity_of_a_pod_needs_label_values() -> None:
+    demanded, preferred = (f"{word}DuringSchedulingIgnoredDuringExecution" for word in ("required", "preferred"))
+    affinity = {demanded: {"nodeSelectorTerms": [TERM]}, preferred: [{"weight": 1, "preference": TERM}]}
+    stored, wrong = made("v1", "Pod", {**POD, "affinity": {"nodeAffinity": affinity}})
+    assert wrong == [f"spec.affinity.nodeAffinity.{demanded}.{VALUE}"]
+    stored["spec"]["serviceAccount"] = "default"
+    assert updated(stored, activeDeadlineSeconds=5)[1] == []
+
+
+@pytest.mark.parametrize(("kind", "spec"), [("PersistentVolume", VOLUME), ("PersistentVolumeClaim", CLAIM)])
+def test_an_empty_volume_mode_is_refused_and_not_defaulted(kind: str, spec: Object) -> None:
+    assert made("v1", kind, {**spec, "volumeMode": ""})[1] == ["spec.volumeMode"]
+    assert made("v1", kind, {**spec, "volumeMode": None})[0]["spec"]["volumeMode"] == "Filesystem"
+
+
+def test_a_stateful_set_gains_an_empty_service_name_without_a_new_generation() -> None:
+    labels = {"app": "db"}
+    spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": POD}}
+    stored, _ = made("apps/v1", "StatefulSet", spec)
+    assert stored["spec"].pop("serviceName") == ""
+    new, wrong = updated(stored)
+    assert (wrong, new["metadata"]["generation"]) == ([], 1)
+    assert updated(stored, serviceName="db")[1] == ["spec.serviceName"]
+
+
+def test_the_conversion_of_a_definition_needs_a_strategy() -> None:
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    names = {"plural": "widgets", "kind": "Widget"}
+    spec = {"group": "example.com", "scope": "Cluster", "names": names, "versions": [version]}
+    kind = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
+    stored, wrong = made(*kind, {**spec, "conversion": {}}, "widgets.example.com")
+    assert wrong == ["spec.conversion.strategy"]
+    assert updated(made(*kind, spec, "widgets.example.com")[0], conversion={})[1] == wrong
+    assert updated(stored, versions=[{**version, "deprecated": True}])[1] == []
