@@ -10,6 +10,7 @@ from orchestrator.api.schema import schema
 from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, required
+from orchestrator.apimachinery.names import dns_1035_label, dns_subdomain
 
 GROUP = "apiregistration.k8s.io"
 AUTOMANAGED = "kube-aggregator.kubernetes.io/automanaged"
@@ -40,6 +41,8 @@ GROUP_PRIORITIES = {
     "metrics.k8s.io": 100,
 }
 """The order of the built-in groups, as upstream."""
+REPLACEABLE = frozenset(("metrics.k8s.io",))
+"""Built-in API groups that an aggregated API server, such as metrics-server, may take over."""
 VERSION_PRIORITIES = {("", "v1"): 1, ("autoscaling", "v2"): 30, ("flowcontrol.apiserver.k8s.io", "v1"): 21}
 _STAGES = {"": 15, "beta": 12, "alpha": 9}
 CUSTOM_PRIORITY = 1000
@@ -69,6 +72,13 @@ def built_in_services() -> dict[str, Object]:
     return {service["metadata"]["name"]: service for service in (local_service(*version) for version in versions)}
 
 
+def takes_over(new: Object, stored: Object) -> bool:
+    """Whether ``new`` hands a replaceable group to another server, while ``stored`` is this server's own entry."""
+    spec, labels = stored["spec"], stored["metadata"].get("labels") or {}
+    is_own = labels.get(AUTOMANAGED) == "onstart" and spec.get("service") is None
+    return is_own and spec.get("group") in REPLACEABLE and new["spec"].get("service") is not None
+
+
 def _initial_status(obj: Object) -> Object:
     """An APIService for an API that this server serves itself is available at once."""
     if obj["spec"].get("service") is not None:
@@ -95,8 +105,11 @@ def _check(obj: Object) -> list[FieldError]:
     if name != f"{version}.{group}":
         text = f'must be `spec.version+"."+spec.group`: "{version}.{group}"'
         errors.append(invalid("metadata.name", name, text))
-    if not version:
-        errors.append(required(_SPEC.child("version")))
+    if group:
+        errors.extend(invalid(_SPEC.child("group"), group, text) for text in dns_subdomain(group))
+    elif version != "v1":
+        errors.append(required(_SPEC.child("group"), "only v1 may have an empty group and it better be legacy kube"))
+    errors.extend(invalid(_SPEC.child("version"), version, text) for text in dns_1035_label(version))
     for key, high in (("groupPriorityMinimum", 20_000), ("versionPriority", 1000)):
         number = spec.get(key) or 0
         if not 0 < number <= high:

@@ -36,7 +36,8 @@ def need_of(call: Call) -> Need | None:
     request = call.request
     if not call.namespace or not (request.verb == Verb.CREATE or request.patch_type is PatchType.APPLY):
         return None
-    return call.namespace, request.body if call.resource.kind == "Pod" and not call.subresource else b""
+    is_pod = call.resource.kind == "Pod" and not call.resource.group and not call.subresource
+    return call.namespace, request.body if is_pod else b""
 
 
 def keys_needed(mirror: Mirror, need: Need) -> Iterator[str]:

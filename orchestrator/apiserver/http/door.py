@@ -19,6 +19,7 @@ import orjson
 from aiohttp import web
 
 from actors import Actor, ActorError, AskTimeout, Exit, Ref
+from orchestrator.api.apiregistration import REPLACEABLE
 from orchestrator.api.custom.definition import CUSTOM_PATCH_TYPES, CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
@@ -458,8 +459,6 @@ class HttpDoor(Actor):
         return made
 
 
-REPLACEABLE = frozenset(("metrics.k8s.io",))
-"""Built-in API groups that an aggregated API server, such as metrics-server, may take over."""
 STREAMED = frozenset(("log", "exec", "attach", "portforward"))
 ISSUER = {"/openid/v1/jwks": "jwks", "/.well-known/openid-configuration": "openid"}
 

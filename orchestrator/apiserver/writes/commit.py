@@ -171,7 +171,7 @@ def _response(write: Write, encoded: Encoded | None) -> Response:
     assert encoded is not None
     if write.shown is not None:
         encoded = Encoded(*write.shown.parts(), encoded.revision)
-    code = 201 if write.change is not None and write.change.expect == 0 else 200
+    code = 201 if write.change is not None and (write.change.expect == 0 or write.action.creates) else 200
     if write.call.request.want is Want.REVISION:
         return Response(code, encoded.revision, warnings=tuple(write.call.warnings))
     response = None if write.action.respond is None else write.action.respond(write, encoded)
@@ -181,7 +181,7 @@ def _response(write: Write, encoded: Encoded | None) -> Response:
 def _unchanged(write: Write) -> Encoded | None:
     """The result of a write that is not committed. The result of a dry run gets the object's current revision."""
     encoded, change = write.result, write.change
-    if encoded is None or encoded.revision or change is None or not change.expect:
+    if encoded is None or encoded.revision or change is None or not change.expect or write.action.creates:
         return encoded
     return Encoded(encoded.metadata, encoded.status, encoded.rest, change.expect)
 

@@ -67,12 +67,17 @@ def _unmet(call: Call, name: str, field: str, values: tuple[str, str], guess: st
     return errors.conflict("" if resource.group == EVENTS else resource.group, resource.kind, name, why)
 
 
+def _built_in_kind(call: Call) -> str:
+    """Empty for a custom kind, which may have the name of a built-in one, such as Service."""
+    return "" if isinstance(call.resource, CustomResource) else call.resource.kind
+
+
 def _mark_or_remove(write: Write, obj: Object) -> None:
     call, current, options = write.call, write.current, write.call.options
     assert current is not None
     metadata = dict(obj["metadata"])
     marked = obj | {"metadata": metadata}
-    kind = "" if isinstance(call.resource, CustomResource) else obj["kind"]
+    kind = _built_in_kind(call)
     policy = "" if kind == "Event" else options.propagation_policy  # An Event has no dependents.
     if not policy and kind in ORPHANING and not metadata.get("finalizers"):
         policy = "Orphan"
@@ -146,7 +151,7 @@ def mark(marked: Object, metadata: Object, grace: int, now: float) -> bool:
 def _remove(write: Write, obj: Object, current: Value) -> None:
     write.change = Change(current.key, None, current.mod_revision)
     write.result = encoded_of(current)
-    if obj["kind"] == "Pod" and write.call.request.want is not Want.REVISION:
+    if _built_in_kind(write.call) == "Pod" and write.call.request.want is not Want.REVISION:
         last = obj | {"metadata": dict(obj["metadata"])}
         mark(last, last["metadata"], 0, write.call.now)
         write.result = _with_metadata(current, last["metadata"])
@@ -165,7 +170,7 @@ def respond(write: Write, encoded: Encoded) -> Response | None:
     """A removed object is answered with itself or with a Status, as upstream does for its kind."""
     obj, change, call = write.old, write.change, write.call
     removed = change is not None and change.parts is None
-    if not removed or obj is None or obj["kind"] in RETURNED:
+    if not removed or obj is None or _built_in_kind(call) in RETURNED:
         return None
     resource, metadata = call.resource, obj["metadata"]
     status = errors.success(resource.group, resource.plural, metadata["name"], metadata.get("uid", ""))

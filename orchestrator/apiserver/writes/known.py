@@ -90,7 +90,8 @@ class Known:
         metadata, status, rest = value.parts
         obj = {**self._spec(rest), "metadata": decode_lightly(metadata, value.mod_revision)}
         if status:
-            obj["status"] = _phase(status) if obj["kind"] == "Pod" else decode_part(status)
+            is_pod = obj["kind"] == "Pod" and obj["apiVersion"] == "v1"
+            obj["status"] = _phase(status) if is_pod else decode_part(status)
         return obj
 
     def _spec(self, rest: bytes) -> Object:
