@@ -163,6 +163,7 @@ class Activation:
     def __init__(self, language: Language, values: Object, decide: Decide) -> None:
         self._language = language
         self.left = BUDGET
+        self._evaluating: set[str] = set()
         self._values = _Values(values)
         self._values.activation, self._values.decide = self, decide
 
@@ -192,7 +193,13 @@ class Activation:
 
     def variable(self, name: str) -> Any:
         """Raises EvaluationError."""
-        value, problem = self.run(self._language.variable(name))
+        if name in self._evaluating:  # The last of two variables with one name holds, and it can refer to that name.
+            raise EvaluationError(f'composited variable "{name}" depends on itself')
+        self._evaluating.add(name)
+        try:
+            value, problem = self.run(self._language.variable(name))
+        finally:
+            self._evaluating.remove(name)
         if problem:
             raise EvaluationError(f'composited variable "{name}" fails to evaluate: {problem}')
         return value

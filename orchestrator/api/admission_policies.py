@@ -93,19 +93,16 @@ def _variable_errors(variables: list[Object], params: bool) -> Iterator[FieldErr
         return
     from orchestrator.api.admission_language import Language
 
-    before, known = Language(params), set[str]()
+    before = Language(params)
     for position, variable in enumerate(variables):
         path, name = SPEC.child("variables").index(position), variable.get("name") or ""
         if not name:
             yield required(path.child("name"), "name is not specified")
         elif not is_name(name):
             yield invalid(path.child("name"), name, "name is not a valid CEL identifier")
-        elif name in known:
-            yield duplicate(path.child("name"), name)
         text = variable.get("expression")
         yield from _expression_errors(text, path.child("expression"), ANY, before, "expression is not specified")
         before.declare(name, text or "")
-        known.add(name)
 
 
 def _scope(spec: Object) -> Scope:

@@ -136,7 +136,7 @@ def _url_errors(url: str, path: Path) -> Iterator[FieldError]:
 def _service_errors(service: Object, path: Path) -> Iterator[FieldError]:
     for name in ("name", "namespace"):
         if not service.get(name):
-            yield required(path.child(name), f"service {name} is required")
+            yield required(path.child(name))
     port = service.get("port")
     if port is not None and not 1 <= port <= 65535:
         yield invalid(path.child("port"), port, "port is not valid: must be between 1 and 65535, inclusive")

@@ -62,7 +62,7 @@ def _check(obj: Object) -> list[FieldError]:
     names, group = spec.get("names") or {}, spec.get("group") or ""
     errors: list[FieldError] = []
     wanted = f"{names.get('plural', '')}.{group}"
-    if obj["metadata"].get("name") != wanted:
+    if obj["metadata"].get("name") not in (None, wanted):
         text = 'must be spec.names.plural+"."+spec.group'
         errors.append(invalid("metadata.name", obj["metadata"].get("name"), text))
     if not group:
@@ -72,8 +72,10 @@ def _check(obj: Object) -> list[FieldError]:
         errors.extend(invalid(_SPEC.child("group"), group, text) for text in faults)
         if not faults and "." not in group:
             errors.append(invalid(_SPEC.child("group"), group, "should be a domain with at least one dot"))
-    if spec.get("scope") not in ("Cluster", "Namespaced"):
-        errors.append(not_supported(_SPEC.child("scope"), spec.get("scope") or "", ("Cluster", "Namespaced")))
+    if not spec.get("scope"):
+        errors.append(required(_SPEC.child("scope")))
+    elif spec["scope"] not in ("Cluster", "Namespaced"):
+        errors.append(not_supported(_SPEC.child("scope"), spec["scope"], ("Cluster", "Namespaced")))
     for key in ("plural", "singular", "kind", "listKind"):
         name = names.get(key) or ""
         if not name:
@@ -99,7 +101,10 @@ def _check(obj: Object) -> list[FieldError]:
 
 
 def _check_new(obj: Object) -> list[FieldError]:
-    return list(approval_errors(obj, None))
+    errors = list(approval_errors(obj, None))
+    if not any(each.get("storage") for each in obj["spec"].get("versions") or ()):
+        errors.append(invalid("status.storedVersions", None, "must have at least one stored version"))
+    return errors
 
 
 def _check_versions(versions: list[Object]) -> list[FieldError]:
@@ -120,7 +125,7 @@ def _check_versions(versions: list[Object]) -> list[FieldError]:
         errors.extend(version_errors(version, place))
     if sum(bool(each.get("storage")) for each in versions) != 1:
         text = "must have exactly one version marked as storage version"
-        errors.append(invalid(path, versions, text))
+        errors.append(invalid(path, versions or None, text))
     if len(set(names)) != len(names):
         errors.append(invalid(path, names, "must contain unique version names"))
     return errors

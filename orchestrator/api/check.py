@@ -104,6 +104,8 @@ def _is_plain(each: Field) -> bool:
 
 def _field_test(each: Field) -> Test:
     """Compiles the test of a field. This happens at the field's first value, because types can be recursive."""
+    if each.type.kind == "json" and not each.type.structural:
+        return lambda value: value is not None
     if not drops_empty(each):
         return compiled(each.type)
     match each.type.kind:

@@ -12,6 +12,8 @@ from orchestrator.apiserver.objects import type_of
 
 RESET_POD_STATUS: FieldSet = {**RESET_STATUS, "f:metadata": {"f:ownerReferences": MEMBER}}
 """A write to the status of a pod cannot change its owners, so they stay with their managers."""
+RESET_SIGNING_REQUEST: FieldSet = {**RESET_MAIN, **RESET_STATUS}
+"""No write changes the spec of a CertificateSigningRequest, so it has no manager."""
 
 
 def own_by_update(kinds: Catalog, call: Call, live: Object | None, new: Object) -> None:
@@ -56,4 +58,6 @@ def _reset(call: Call) -> FieldSet:
     """The fields that this write cannot own: the status, or for a write to the status everything else."""
     if call.subresource in ("status", "approval"):
         return RESET_POD_STATUS if call.resource.plural == "pods" and not call.resource.group else RESET_STATUS
+    if call.resource.plural == "certificatesigningrequests" and call.resource.group == "certificates.k8s.io":
+        return RESET_SIGNING_REQUEST
     return RESET_MAIN if "status" in call.resource.subresources else {}

@@ -123,3 +123,8 @@ def test_one_expression_makes_two_access_checks_at_most() -> None:
     check = "authorizer.path('/x').check('get').allowed()"
     assert evaluated(f"{check} && {check}") is True
     assert evaluated(f"{check} && {check} && {check}").endswith("operation cancelled: actual cost limit exceeded")
+
+
+def test_the_last_of_two_variables_with_one_name_holds() -> None:
+    assert evaluated("variables.n", Scope(False, (("n", "1"), ("n", "2")))) == 2
+    assert "depends on itself" in evaluated("variables.n", Scope(False, (("n", "1"), ("n", "variables.n + 1"))))

@@ -9,7 +9,7 @@ from orchestrator.api.apps.workload import check_template
 from orchestrator.api.cells import age_of, columns, container_cells, name_of
 from orchestrator.api.core.disabled_fields import OF_WORKLOAD
 from orchestrator.api.core.pod_claim_templates import check_claim_template
-from orchestrator.api.core.pod_defaults import default_claim_spec, default_template
+from orchestrator.api.core.pod_defaults import default_claim_spec, default_template, default_template_metadata
 from orchestrator.api.core.volume_warnings import claim_fractions
 from orchestrator.api.core.warnings import template_warnings
 from orchestrator.api.counts import (
@@ -61,7 +61,7 @@ def default_stateful_set(obj: Object) -> None:
     default_template(spec.setdefault("template", {}))
     for claim in spec.get("volumeClaimTemplates") or ():
         claim.update(_CLAIM_TYPE)
-        claim.setdefault("metadata", {})
+        default_template_metadata(claim)
         default_claim_spec(claim.setdefault("spec", {}))
         claim.setdefault("status", {}).setdefault("phase", "Pending")
 

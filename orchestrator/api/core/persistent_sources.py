@@ -74,6 +74,14 @@ def source_errors(spec: Object, path: Path) -> list[FieldError]:
     return errors + [forbidden(path.child(key), "may not specify more than 1 volume type") for key in sources[1:]]
 
 
+def inline_source_errors(kind: str, source: Object, path: Path) -> list[FieldError]:
+    """Validates a source in the volume of a pod, which is at ``path``. Its Secret is in the pod's namespace."""
+    errors = source_errors({kind: source}, path)
+    spared = ("name", "namespace") if kind == "iscsi" else ("namespace",)
+    fields = [str(path.child(kind, "secretRef", key)) for key in spared]
+    return [error for error in errors if error.field not in fields]
+
+
 def _local(source: Object, path: Path) -> Errors:
     if source.get("path"):
         yield from without_backsteps(source["path"], path.child("path"))

@@ -47,10 +47,15 @@ def default_pod(pod: Object) -> None:
 
 def default_template(template: Object) -> None:
     """Sets the defaults of a PodTemplateSpec."""
+    default_template_metadata(template)
+    default_pod_spec(template.setdefault("spec", {}))
+
+
+def default_template_metadata(template: Object) -> None:
+    """Adds the zero values that Go writes in the metadata of a template, which no validation demands."""
     for owner in template.setdefault("metadata", {}).get("ownerReferences") or ():
         for key in ("apiVersion", "kind", "name", "uid"):
             owner.setdefault(key, "")
-    default_pod_spec(template.setdefault("spec", {}))
 
 
 def default_pod_spec(spec: Object) -> None:

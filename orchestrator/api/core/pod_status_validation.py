@@ -2,15 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from ipaddress import ip_address
 
 from orchestrator.apimachinery.addresses import address_errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, forbidden, immutable, invalid
-from orchestrator.apimachinery.names import dns_subdomain, label_key
+from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, immutable, invalid, required
+from orchestrator.apimachinery.names import dns_label, dns_subdomain, label_key
 
 _STATUS = Path("status")
 _OWN_CONDITIONS = frozenset(("PodScheduled", "Ready", "Initialized"))
+_EXTENDED = "extendedResourceClaimStatus"
+_MAPPED = ("containerName", "resourceName", "requestName")
+_NO_CONTAINER = "must match the name of an entry in spec.initContainers.name or spec.containers.name"
+_NO_REQUEST = (
+    "must match the extended resource name of an entry in spec.initContainers.resources.requests or "
+    "spec.containers.resources.requests"
+)
 _ONE_EACH = "may specify no more than one IP for each IP family"
 
 
@@ -34,7 +42,31 @@ def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
             errors.extend(_address_errors(status, before, key, first))
     if (claims := status.get("resourceClaimStatuses")) and claims != before.get("resourceClaimStatuses"):
         errors.extend(_claim_errors(claims, before, old.get("spec") or {}))
+    if (extended := status.get(_EXTENDED)) is not None and extended != before.get(_EXTENDED):
+        errors.extend(_extended_errors(extended, old.get("spec") or {}))
     return errors
+
+
+def _extended_errors(extended: Object, spec: Object) -> Iterator[FieldError]:
+    """Validates the claim that serves extended resources: each mapping names a container and one of its requests."""
+    path, mappings = _STATUS.child(_EXTENDED), extended.get("requestMappings") or ()
+    containers = {each.get("name"): each for key in ("initContainers", "containers") for each in spec.get(key) or ()}
+    if not mappings:
+        yield required(path.child("requestMappings"), "at least one request mapping is required")
+    seen: set[tuple[str, ...]] = set()
+    for position, mapping in enumerate(mappings):
+        place, names = path.child("requestMappings").index(position), tuple(mapping.get(key) or "" for key in _MAPPED)
+        container, resource, request = names
+        if container not in containers:
+            yield invalid(place.child("containerName"), container, _NO_CONTAINER)
+        elif resource not in ((containers[container].get("resources") or {}).get("requests") or ()):
+            yield invalid(place.child("resourceName"), resource, _NO_REQUEST)
+        yield from (invalid(path.child("requestName"), request, text) for text in dns_label(request))
+        if names in seen:
+            yield from (duplicate(place.child(key), name) for key, name in zip(_MAPPED, names, strict=True))
+        seen.add(names)
+    claim, place = extended.get("resourceClaimName"), path.child("resourceClaimName")
+    yield from (invalid(place, claim, text) for text in dns_subdomain(claim)) if claim else [required(place)]
 
 
 def _claim_errors(claims: list[Object], before: Object, spec: Object) -> list[FieldError]:

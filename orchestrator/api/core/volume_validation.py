@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from orchestrator.api.core.field_references import validate_field_reference, validate_resource_reference
 from orchestrator.api.core.local_paths import file_path, without_backsteps
-from orchestrator.api.core.persistent_sources import source_errors
+from orchestrator.api.core.persistent_sources import inline_source_errors
 from orchestrator.api.core.pod_claim_templates import check_ephemeral_template
 from orchestrator.api.core.projected_validation import validate_projected
 from orchestrator.apimachinery.encoded import Object
@@ -24,7 +24,14 @@ from orchestrator.apimachinery.quantity import QuantityError, compare
 MAX_MODE = 0o777
 _MODE_TEXT = "must be a number between 0 and 0777 (octal), both inclusive"
 _PLAIN = ("emptyDir", "projected")
-_NAMED_BY = {"persistentVolumeClaim": "claimName", "storageos": "volumeName"}
+_AS_PERSISTENT = frozenset(
+    (
+        *("gcePersistentDisk", "awsElasticBlockStore", "iscsi", "glusterfs", "flocker", "rbd", "cinder", "cephfs"),
+        *("quobyte", "fc", "flexVolume", "azureFile", "vsphereVolume", "photonPersistentDisk", "portworxVolume"),
+        *("azureDisk", "storageos", "scaleIO"),
+    )
+)
+"""The sources that have the same rules as in a PersistentVolume."""
 FILE_FIELDS = ("metadata.annotations", "metadata.labels", "metadata.name", "metadata.namespace", "metadata.uid")
 """The pod fields that a file in a downward API volume can expose."""
 MAX_DRIVER = 63
@@ -74,8 +81,8 @@ def _source_errors(volume: Object, path: Path) -> list[FieldError]:
         if not sources:
             return [required(path, "must specify a volume type")]
         sources = [key for key in SOURCES if key in volume]
-    if sources[0] == "fc":  # the same type as in a PersistentVolume
-        errors.extend(source_errors({"fc": volume["fc"]}, path))
+    if sources[0] in _AS_PERSISTENT:
+        errors.extend(inline_source_errors(sources[0], volume[sources[0]], path))
     elif sources[0] not in _PLAIN:
         _validate_source(sources[0], volume[sources[0]], path.child(sources[0]), errors)
     elif volume.get("emptyDir"):
@@ -100,9 +107,9 @@ def _validate_source(kind: str, source: Object, path: Path, errors: list[FieldEr
         _validate_files(kind, source, path, errors)
     elif kind == "hostPath":
         _validate_host_path(source, path, errors)
-    elif kind in _NAMED_BY:
-        if not source.get(_NAMED_BY[kind]):
-            errors.append(required(path.child(_NAMED_BY[kind])))
+    elif kind == "persistentVolumeClaim":
+        if not source.get("claimName"):
+            errors.append(required(path.child("claimName")))
     elif kind == "nfs":
         errors.extend(required(path.child(key)) for key in ("server", "path") if not source.get(key))
         if source.get("path") and not source["path"].startswith("/"):

@@ -51,14 +51,15 @@ def default_volume(obj: Object) -> None:
 
 def default_claim(obj: Object) -> None:
     default_claim_spec(obj.setdefault("spec", {}))
-    _normalize_data_source(obj["spec"])
     for key in _DATA_SOURCES:
         if key in obj["spec"]:
             obj["spec"][key].setdefault("apiGroup", None)
 
 
-def _normalize_data_source(spec: Object) -> None:
-    """Copies ``dataSource`` to its successor ``dataSourceRef``, or back, if only one of them is set."""
+def _normalize_data_source(obj: Object) -> None:
+    """Copies ``dataSource`` to its successor ``dataSourceRef``, or back, if only one of them is set. This follows the
+    tracking of fields, so the copy has no manager."""
+    spec = obj["spec"]
     if (spec.get("dataSourceRef") or {}).get("namespace"):
         del spec["dataSourceRef"]  # references to other namespaces are behind a feature gate
     if "dataSourceRef" not in spec and "dataSource" in spec and not _is_volume(spec["dataSource"]):
@@ -354,6 +355,8 @@ RULES = (
         has_status=True,
         initial_status=lambda _obj: {"phase": "Pending"},
         default=default_claim,
+        create=_normalize_data_source,
+        update=lambda new, _old: _normalize_data_source(new),
         complete=_complete_phase,
         warn=claim_warnings,
         check=_check_claim,

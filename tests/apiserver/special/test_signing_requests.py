@@ -42,3 +42,15 @@ async def test_a_patch_of_the_approval_adds_its_condition_and_keeps_the_rest_of_
         assert (answer.code, [one["reason"] for one in status["conditions"]]) == (200, ["e2e"])
         assert status["certificate"] == issued["status"]["certificate"]
         assert (await api.get(CSR, "r"))["status"] == status
+
+
+async def test_the_spec_is_stored_without_a_manager() -> None:
+    applied = {"apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", **signing_request()}
+    async with desk() as api:
+        created = await api.create(CSR, {**applied, "metadata": {"name": "created"}})
+        first, second = [
+            await api.patch(CSR, "r", applied, PatchType.APPLY, options=Options(field_manager="me")) for _ in range(2)
+        ]
+        assert "managedFields" not in body_of(created)["metadata"] | body_of(first)["metadata"]
+        assert (first.code, second.code) == (201, 200)
+        assert body_of(second)["spec"]["request"] == applied["spec"]["request"]
