@@ -43,7 +43,12 @@ GROUP_PRIORITIES = {
 """The order of the built-in groups, as upstream."""
 REPLACEABLE = frozenset(("metrics.k8s.io",))
 """Built-in API groups that an aggregated API server, such as metrics-server, may take over."""
-VERSION_PRIORITIES = {("", "v1"): 1, ("autoscaling", "v2"): 30, ("flowcontrol.apiserver.k8s.io", "v1"): 21}
+VERSION_PRIORITIES = {
+    ("", "v1"): 1,
+    ("autoscaling", "v2"): 30,
+    ("flowcontrol.apiserver.k8s.io", "v1"): 21,
+    ("metrics.k8s.io", "v1beta1"): 100,  # as in metrics-server's manifest, so that its apply has no conflict
+}
 _STAGES = {"": 15, "beta": 12, "alpha": 9}
 CUSTOM_PRIORITY = 1000
 _CUSTOM = {"groupPriorityMinimum": CUSTOM_PRIORITY, "versionPriority": 100}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.protocol import Options, PatchType
 from tests.apiserver.desk import Desk, body_of, define, desk
 
 
@@ -24,6 +25,15 @@ async def test_the_api_service_of_a_metrics_server_can_be_created_once() -> None
         assert stored["spec"]["service"] == service
         assert "labels" not in stored["metadata"]
         assert [each["reason"] for each in stored["status"]["conditions"]] == ["ServiceNotFound"]
+
+
+async def test_the_api_service_of_a_metrics_server_can_be_applied_without_force() -> None:
+    head = {"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService"}
+    handed = head | api_service("metrics.k8s.io", "v1beta1", service={"namespace": "kube-system", "name": "meter"})
+    async with desk() as api:
+        options = Options(field_manager="me")
+        answer = await api.patch("apiservices", "v1beta1.metrics.k8s.io", handed, PatchType.APPLY, options=options)
+        assert answer.code == 200
 
 
 async def define_as(api: Desk, kind: str) -> None:
