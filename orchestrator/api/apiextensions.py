@@ -62,7 +62,7 @@ def _check(obj: Object) -> list[FieldError]:
     names, group = spec.get("names") or {}, spec.get("group") or ""
     errors: list[FieldError] = []
     wanted = f"{names.get('plural', '')}.{group}"
-    if obj["metadata"].get("name") != wanted:
+    if obj["metadata"].get("name") not in (None, wanted):
         text = 'must be spec.names.plural+"."+spec.group'
         errors.append(invalid("metadata.name", obj["metadata"].get("name"), text))
     if not group:
@@ -72,8 +72,10 @@ def _check(obj: Object) -> list[FieldError]:
         errors.extend(invalid(_SPEC.child("group"), group, text) for text in faults)
         if not faults and "." not in group:
             errors.append(invalid(_SPEC.child("group"), group, "should be a domain with at least one dot"))
-    if spec.get("scope") not in ("Cluster", "Namespaced"):
-        errors.append(not_supported(_SPEC.child("scope"), spec.get("scope") or "", ("Cluster", "Namespaced")))
+    if not spec.get("scope"):
+        errors.append(required(_SPEC.child("scope")))
+    elif spec["scope"] not in ("Cluster", "Namespaced"):
+        errors.append(not_supported(_SPEC.child("scope"), spec["scope"], ("Cluster", "Namespaced")))
     for key in ("plural", "singular", "kind", "listKind"):
         name = names.get(key) or ""
         if not name:
@@ -90,7 +92,8 @@ def _check(obj: Object) -> list[FieldError]:
         text = "kind and listKind may not be the same"
         errors.append(invalid(_SPEC.child("names", "listKind"), names["listKind"], text))
     errors.extend(_check_versions(spec.get("versions") or []))
-    errors.extend(conversion_errors(spec.get("conversion") or {"strategy": "None"}, _SPEC.child("conversion")))
+    if spec.get("conversion") is not None:
+        errors.extend(conversion_errors(spec["conversion"], _SPEC.child("conversion")))
     if spec.get("preserveUnknownFields"):
         text = "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead"
         errors.append(invalid(_SPEC.child("preserveUnknownFields"), True, text))
@@ -98,7 +101,10 @@ def _check(obj: Object) -> list[FieldError]:
 
 
 def _check_new(obj: Object) -> list[FieldError]:
-    return list(approval_errors(obj, None))
+    errors = list(approval_errors(obj, None))
+    if not any(each.get("storage") for each in obj["spec"].get("versions") or ()):
+        errors.append(invalid("status.storedVersions", None, "must have at least one stored version"))
+    return errors
 
 
 def _check_versions(versions: list[Object]) -> list[FieldError]:
@@ -119,7 +125,7 @@ def _check_versions(versions: list[Object]) -> list[FieldError]:
         errors.extend(version_errors(version, place))
     if sum(bool(each.get("storage")) for each in versions) != 1:
         text = "must have exactly one version marked as storage version"
-        errors.append(invalid(path, versions, text))
+        errors.append(invalid(path, versions or None, text))
     if len(set(names)) != len(names):
         errors.append(invalid(path, names, "must contain unique version names"))
     return errors
@@ -214,6 +220,8 @@ class _DefinitionRules(Rules):
         """Ignores what an earlier release may have accepted: the errors that the stored schemas have too, and CEL cost
         errors in unchanged schemas."""
         errors = Rules.validate_update(self, new, old)
+        if all((each.get("spec") or {}).get("conversion") == {} for each in (new, old)):  # Earlier versions stored it.
+            errors = [each for each in errors if each.field != "spec.conversion.strategy"]
         if any(map(_in_schema, errors)):
             stored = set(map(_in_schema, _check(old))) - {""}
             errors = [each for each in errors if is_cost_error(each) or _in_schema(each) not in stored]
