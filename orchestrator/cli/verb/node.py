@@ -3,16 +3,27 @@
 from __future__ import annotations
 
 import argparse
+import sys
 from collections.abc import Iterator
 from typing import Any
 
 from orchestrator.cli.remote import manifests
 from orchestrator.cli.remote import session as sessions
+from orchestrator.cli.remote.connection import ApiError, Connection
 from orchestrator.cli.remote.session import Session
 from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
 HOSTNAME = "kubernetes.io/hostname"
+KWOK = "kwok.x-k8s.io/node"
+STATUS = "/podium/v1/status"
+FLEET = "fleet"
+"""The actor that starts a simulated machine for each new Node."""
+NO_FLEET = (
+    "a new Node would never become Ready: this cluster runs real containers or has several members. "
+    f"`podium join` adds a machine; if KWOK runs here, use --like with a Node that has the annotation {KWOK}"
+)
+OTHER_SERVER = "this server is not Podium: the new nodes become Ready only if a program such as KWOK runs them"
 PREFIX = "node"
 MAX_COUNT = 10_000
 OF_SERVER = (
@@ -43,12 +54,26 @@ def run(options: argparse.Namespace) -> int:
     like = read(options.like) if options.like else {}
     prefix = options.name or (like.get("metadata") or {}).get("name") or PREFIX
     with Session.begin(options) as session:
+        if KWOK not in ((like.get("metadata") or {}).get("annotations") or {}):
+            check_server(session.connection)
         nodes = session.find("nodes")
         taken = {held["metadata"]["name"] for held in session.list(nodes)}
         for name in free_names(prefix, taken, options.count):
             session.create(nodes, copy(like, name))
             print(f"node/{name} created", flush=True)
     return 0
+
+
+def check_server(connection: Connection) -> None:
+    """Raise ``CommandError`` if the server is a Podium that starts no machines for new Nodes. Warn of other servers."""
+    try:
+        status = connection.get(STATUS)
+    except ApiError as error:  # A user who may create Nodes need not be allowed to read the status.
+        if error.http_code == 404:
+            print(f"warning: {OTHER_SERVER}", file=sys.stderr)
+        return
+    if "tree" in status and all(actor["name"] != FLEET for actor in status["tree"]["children"]):
+        raise CommandError(f"podium node add: {NO_FLEET}")
 
 
 def read(path: str) -> Object:

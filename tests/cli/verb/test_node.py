@@ -3,12 +3,15 @@ from __future__ import annotations
 import subprocess
 import sys
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from orchestrator import Cluster
+from orchestrator.cli.main import main
+from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.terminal import CommandError
-from orchestrator.cli.verb.node import copy, free_names, read
+from orchestrator.cli.verb.node import check_server, copy, free_names, read
 
 BIG = """
 apiVersion: v1
@@ -35,6 +38,31 @@ def test_only_one_node_can_be_copied(tmp_path: Path) -> None:
     (tmp_path / "two.yaml").write_text(f"{BIG}---{BIG}")
     with pytest.raises(CommandError, match="expected one Node, found Node, Node"):
         read(str(tmp_path / "two.yaml"))
+
+
+@pytest.mark.parametrize(("code", "warned"), [(404, True), (403, False)])
+def test_a_server_without_a_status_is_not_refused(code: int, warned: bool, capsys: pytest.CaptureFixture[str]) -> None:
+    class Other:
+        def get(self, path: str) -> Any:
+            raise ApiError({"code": code})
+
+    check_server(Other())  # type: ignore[arg-type]
+    assert ("KWOK" in capsys.readouterr().err) is warned
+
+
+@pytest.mark.slow
+def test_a_cluster_with_real_containers_gets_only_nodes_for_kwok(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    Path("kwok.yaml").write_text(BIG.replace("uid: a", "annotations: {kwok.x-k8s.io/node: fake}"))
+    with Cluster.start(nodes=0, runtime="process", data_dir=tmp_path / "data", serve=True) as cluster:
+        Path("kubeconfig").write_text(cluster.kubeconfig())
+        assert main(["node", "add", "--kubeconfig", "kubeconfig"]) == 1
+        assert "would never become Ready" in capsys.readouterr().err
+        assert main(["node", "add", "--kubeconfig", "kubeconfig", "--like", "kwok.yaml"]) == 0
+        assert [node.metadata.name for node in cluster.list("nodes")] == ["big-1"]
 
 
 @pytest.mark.slow
