@@ -131,7 +131,7 @@ async def _reason(cluster: Cluster, pod: str) -> str:
 
 async def _run(cluster: Cluster, words: list[str]) -> int:
     """Run the command against the copy, whose time passes while the command waits."""
-    from orchestrator.testing.companion import let_time_pass
+    from orchestrator.testing.pacing import let_time_pass
 
     with tempfile.TemporaryDirectory(prefix="podium-fork-") as folder:
         kubeconfig = Path(folder) / "kubeconfig"

@@ -19,6 +19,7 @@ from orchestrator.cli.terminal import CommandError
 
 if TYPE_CHECKING:
     from orchestrator.composition.entrance import Entrance
+    from orchestrator.kubelet.runtime.behaviour import Rule
     from orchestrator.testing.companion import Companion
 
 FORWARDED = (signal.SIGTERM, signal.SIGHUP)
@@ -32,7 +33,7 @@ after ten seconds, and on a busy machine a cluster can take longer to start."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.usage = "podium test [--nodes N] [--virtual] [--system-pods] -- COMMAND [ARGUMENT ...]"
+    parser.usage = "podium test [--nodes N] [--virtual] [--system-pods] [--behaviours FILE] -- COMMAND [ARGUMENT ...]"
     parser.add_argument("--nodes", type=int, default=1, metavar="N", help="number of simulated nodes (default 1)")
     parser.add_argument(
         "--virtual",
@@ -40,6 +41,12 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         help="let time jump ahead while the command waits for the cluster, up to an hour in a second",
     )
     parser.add_argument("--system-pods", action="store_true", help="run the usual pods of kube-system")
+    parser.add_argument(
+        "--behaviours",
+        type=Path,
+        metavar="FILE",
+        help="what simulated containers do: YAML with the daemon's setting `behaviours`, or only its list of rules",
+    )
 
 
 def run(options: argparse.Namespace) -> int:
@@ -47,6 +54,7 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError("podium test: expected a command, as in: podium test -- go test ./...", code=2)
     if not 0 <= options.nodes <= MAX_NODES:
         raise CommandError(f"podium test: expected 0 to {MAX_NODES} nodes, found {options.nodes}", code=2)
+    options.rules = read_rules(options.behaviours) if options.behaviours else []
     # Until the command runs, a signal exits through Python, so that the temporary directory is removed.
     for number in FORWARDED:
         signal.signal(number, lambda received, frame: sys.exit(128 + received))
@@ -56,6 +64,28 @@ def run(options: argparse.Namespace) -> int:
     sys.stderr.flush()
     # The cluster is in the memory of this process and may still start in another thread: there is nothing to stop.
     os._exit(code)
+
+
+def read_rules(path: Path) -> list[Rule]:
+    """The rules for simulated containers in a file. Other settings of a daemon in it have no effect."""
+    import yaml
+
+    from orchestrator.daemon.config import settings
+    from orchestrator.daemon.errors import ConfigError
+    from orchestrator.kubelet.runtime.behaviour import read_rule
+
+    try:
+        document = yaml.safe_load(path.read_bytes())
+        rules = document.get("behaviours") if isinstance(document, dict) else document
+        if not isinstance(rules, list):
+            raise ConfigError("behaviours", "expected a list of rules, such as [{image: busybox, runSeconds: 1}]")
+        return [read_rule(rule) for rule in settings({"behaviours": rules})["behaviours"]]
+    except OSError as error:
+        raise CommandError(f"podium test: cannot read {path}: {error.strerror}", code=2) from error
+    except yaml.YAMLError as error:
+        raise CommandError(f"podium test: {path} is not YAML: {' '.join(str(error).split())}", code=2) from error
+    except ConfigError as error:
+        raise CommandError(f"podium test: {path}: {error}", code=2) from error
 
 
 def _run(folder: Path, options: argparse.Namespace) -> int:
@@ -84,7 +114,9 @@ def _run(folder: Path, options: argparse.Namespace) -> int:
 def _companion(entrance: Entrance, options: argparse.Namespace, failed: Callable[[], None]) -> Companion:
     from orchestrator.testing.companion import Companion
 
-    return Companion(entrance, options.nodes, virtual=options.virtual, system_pods=options.system_pods, failed=failed)
+    clock = "virtual" if options.virtual else "real"
+    wanted = {"nodes": options.nodes, "clock": clock, "system_pods": options.system_pods, "behaviours": options.rules}
+    return Companion(entrance, wanted, failed=failed)
 
 
 def _accompanied(command: subprocess.Popen[bytes], companion: Companion, options: argparse.Namespace) -> int:

@@ -6,8 +6,8 @@ implement virtual time. ``fields``, ``reference``, ``manifests``, ``goal`` and `
 of the verbs. ``unmet``, ``evidence`` and ``fitting`` explain a failed wait. ``injection`` is ``cluster.faults``:
 ``faults`` and ``plan`` define what can fail, ``faulty`` puts it into effect with ``links`` (whose faults are in
 ``standing``), ``disk`` and ``delayed_watcher``; requests pass the links by ``link_transport`` and ``served_door``.
-``switches`` offers time and faults as HTTPS routes, and ``daemon`` is a daemon's cluster with these routes. ``members``
-joins several ``Cluster`` objects into one replicated control plane.
+``switches`` offers time and faults as HTTPS routes, and ``daemon`` is a daemon's cluster with these routes. ``pace``
+tells whether HTTPS clients wait. ``members`` joins several ``Cluster`` objects into one replicated control plane.
 
 Called by applications, by tests and by ``orchestrator.testing``; may import every other package.
 """

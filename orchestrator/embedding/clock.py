@@ -48,7 +48,7 @@ class Pending:
 
 
 class VirtualClock:
-    """A ``Clock`` whose time advances only within ``passing()``, which a cluster's methods use while they wait."""
+    """A ``Clock`` whose time advances only on demand: a cluster's methods use ``passing()`` while they wait."""
 
     def __init__(self, epoch: float = EPOCH) -> None:
         self._epoch = epoch
@@ -118,6 +118,27 @@ class VirtualClock:
         """Pause virtual time for ``seconds`` of real time, so that an external client has time to react."""
         self._rest_until = time.monotonic() + seconds
 
+    @property
+    def resting(self) -> bool:
+        """Whether the latest ``rest`` still lasts."""
+        return time.monotonic() < self._rest_until
+
+    async def pass_while(self, seconds: float, wanted: Callable[[], bool]) -> None:
+        """Let up to ``seconds`` pass, also during a rest. ``wanted`` is asked before each jump.
+
+        Returns early within ``outside()``, and within ``passing()``, to whose time it must not add.
+        """
+        end = self._now + seconds
+        while self._now < end:
+            await self.still()
+            if self._waiters or self._outside or not wanted():
+                return
+            due = self._next()
+            if due is None or due > end:
+                self._now = max(self._now, end)
+            else:
+                self._jump(due)
+
     async def still(self) -> None:
         """Return when all work that is due now is done."""
         loop = asyncio.get_running_loop()
@@ -136,19 +157,22 @@ class VirtualClock:
     async def _drive(self) -> None:
         while True:
             await self.still()
-            due = None if self._outside or time.monotonic() < self._rest_until else self._next()
+            due = None if self._outside or self.resting else self._next()
             if due is None:
                 await asyncio.sleep(OUTSIDE_SECONDS)
-                continue
-            self.jumps += 1
-            while self._timers and self._timers[0][0] <= due + MOMENT_SECONDS:
-                when, _, pending = heapq.heappop(self._timers)
-                self._now = max(self._now, when)
-                function, pending.function = pending.function, None
-                if function is None:
-                    self._cancelled -= 1
-                else:
-                    function()
+            else:
+                self._jump(due)
+
+    def _jump(self, due: float) -> None:
+        self.jumps += 1
+        while self._timers and self._timers[0][0] <= due + MOMENT_SECONDS:
+            when, _, pending = heapq.heappop(self._timers)
+            self._now = max(self._now, when)
+            function, pending.function = pending.function, None
+            if function is None:
+                self._cancelled -= 1
+            else:
+                function()
 
     def _next(self) -> float | None:
         while self._timers and self._timers[0][2].function is None:

@@ -74,7 +74,8 @@ class Cluster(ClusterVerbs):
     ``history`` records every change in ``data_dir`` for a day. ``system_pods`` creates the usual pods of kube-system.
     ``service_cidr`` has the addresses of Services; with two ranges, such as ``10.96.0.0/12,fd00:10:96::/112``, the
     cluster has both IP families. ``load_balancer_addresses``, such as ``192.0.2.10-192.0.2.20``, are given to Services
-    of type LoadBalancer; without them these have their cluster addresses.
+    of type LoadBalancer; without them these have their cluster addresses. ``behaviours`` are the rules of ``behave``
+    that apply from the start.
     """
 
     def __init__(
@@ -97,6 +98,7 @@ class Cluster(ClusterVerbs):
         system_pods: bool = False,
         service_cidr: str = "10.96.0.0/12",
         load_balancer_addresses: str = "",
+        behaviours: Sequence[Rule] = (),
     ) -> None:
         seat = seat or Seat()
         entrance = serve if isinstance(serve, Entrance) else None
@@ -128,6 +130,7 @@ class Cluster(ClusterVerbs):
         )
         self.namespace = namespace
         self._system_pods = system_pods
+        self._rules = tuple(behaviours)
         if isinstance(self._injected, VirtualClock):
             self.retention = RARELY_CHECKED
 

@@ -133,6 +133,8 @@ class FaultyCluster(Composition):
             self._disk.attach(system.clock, system.random_for("disk"), self.counts)
         if self._machine is not None:
             self.node_factory.world.machine = self._machine
+        if self._rules:
+            self._set_behaviours()
         self._faults = await system.spawn(FaultActor, self._perform, name=FAULTS)
         await super()._start()
 

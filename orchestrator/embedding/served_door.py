@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import time
 from collections.abc import Callable
 from contextvars import ContextVar
 from typing import Any, Protocol
@@ -27,17 +28,23 @@ from orchestrator.client.protocol import ApiRequest, Identity, Request, Response
 from orchestrator.embedding.asked import AskedLog
 from orchestrator.embedding.clock import VirtualClock
 from orchestrator.embedding.delayed_watcher import DelayedWatcher
+from orchestrator.embedding.faults import Outage
 from orchestrator.embedding.guest import Guests
 from orchestrator.embedding.links import Links
+from orchestrator.embedding.pace import Pace
 from orchestrator.embedding.standing import Call
 from orchestrator.store.protocol import Changes
 
+ADVANCE = "/podium/v1/advance"
 STREAMS = (*STREAMED, "proxy")
 """Streaming subresources, whose requests do not go through ``ask``."""
 DECODED: ContextVar[Request | None] = ContextVar("decoded", default=None)
 """The decoded form of the request that the current task answers."""
 OF_GUEST: ContextVar[bool] = ContextVar("of_guest", default=False)
 """Whether the client of the current request runs on the cluster's clock."""
+TORN_ANSWER = b"HTTP/1.1"
+"""What a client gets in an outage before its connection breaks. The port cannot refuse connections, because it takes
+``heal`` too; and if a connection breaks before the first byte, client-go hides the outage by ten seconds of retries."""
 REQUEST_SECONDS = 1.0
 """Virtual time stands still for this long while a request is performed. A longer request may itself wait for virtual
 time to pass."""
@@ -111,6 +118,9 @@ class ServedDoor(HttpDoor):
         """How many requests clients have made."""
         self.guests = Guests()
         """The client programs that run on the cluster's clock."""
+        self.pace: Pace | None = None
+        """Is told of each request, if clients set the pace of virtual time."""
+        self._in_flight = 0
         self.asked = asked
         self._began = began
 
@@ -118,6 +128,11 @@ class ServedDoor(HttpDoor):
     def clients(self) -> int:
         """The number of open connections of clients that do not follow the cluster's virtual time."""
         return sum(not self._is_guest(held.transport) for held in self._server.connections)
+
+    def is_awaited(self) -> bool:
+        """Whether a client waits for the cluster, as ``pace`` sees it."""
+        pace, now = self.pace, time.monotonic()
+        return pace is not None and pace.waits(self._server.connections, now, in_flight=self._in_flight)
 
     def _is_guest(self, transport: asyncio.BaseTransport | None) -> bool:
         peer = transport.get_extra_info("peername") if transport is not None else None
@@ -132,10 +147,21 @@ class ServedDoor(HttpDoor):
         await self._usable.wait()
         if self.switches is not None and request.path in self.switches.paths:  # these routes may advance virtual time
             return await super().serve(request, who)
+        read = request.path_qs if request.method == "GET" else ""
+        polls = self.pace is not None and self.pace.begin(request.protocol, read, time.monotonic())
+        self._in_flight += 1
+        try:
+            # With a rest after each answer, a client that polls quickly would keep time from ever jumping.
+            return await self._serve_client(request, who, rests=not polls)
+        finally:
+            self._in_flight -= 1
+
+    async def _serve_client(self, request: web.BaseRequest, who: Identity, *, rests: bool) -> web.StreamResponse:
         self.requests += 1
         guest = self._is_guest(request.transport)
         OF_GUEST.set(guest)
-        self.rest(REQUEST_SECONDS)
+        if rests:
+            self.rest(REQUEST_SECONDS)
         call = call_of(request, who, None if guest else LoopClock())
         DECODED.set(None)
         at, code = self.context.clock.monotonic() - self._began, 0
@@ -147,7 +173,8 @@ class ServedDoor(HttpDoor):
             code = refused.code
             raise
         finally:
-            self.rest(REACTION_SECONDS)
+            if rests:
+                self.rest(REACTION_SECONDS)
             if call.requests[0].verb != Verb.WATCH or code >= 400:
                 self.asked.add(at, call, code, DECODED.get())
 
@@ -165,6 +192,8 @@ class ServedDoor(HttpDoor):
                 return await self._links.perform(call, lambda: super(ServedDoor, self).serve(request, who))
             return await super().serve(request, who)
         except TransportError as lost:
+            if request.transport is not None and self._links.faults.of(Outage, call):
+                request.transport.write(TORN_ANSWER)
             _break(request)
             raise ConnectionResetError(str(lost)) from lost
         except StatusError as refused:
@@ -179,7 +208,10 @@ class ServedDoor(HttpDoor):
             return web.json_response(self.switches.state())
         if request.method != "POST":
             raise errors.method_not_served()
-        return web.json_response(await self.switches.turn(request.path, await read_body(request)))
+        answer = await self.switches.turn(request.path, await read_body(request))
+        if self.pace is not None:
+            self.pace.switched(hold=request.path == ADVANCE)
+        return web.json_response(answer)
 
     async def ask(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         DECODED.set(call.request)

@@ -3,9 +3,9 @@
 ``plugin`` is the pytest plugin with its fixtures and the mark ``cluster``; it uses ``shared`` (one cluster for many
 tests) and ``failure`` (the report of a failed test). ``running`` runs a program reproducibly from a seed, and
 ``record`` records every message of such a run. ``recorded`` restores the dump of a real cluster or replays its audit
-log. ``swarm`` simulates clusters under faults. ``companion`` runs a cluster beside a command, and ``envtest`` stands in
-for its programs. The names here are imported on first use, so that other test sessions
-start as fast as before.
+log. ``swarm`` simulates clusters under faults. ``companion`` runs a cluster beside a command, ``pacing``
+moves its virtual time, and ``envtest`` stands in for its programs. The names here are imported on first use, so
+that other test sessions start as fast as before.
 """
 
 from __future__ import annotations

@@ -6,37 +6,25 @@ Only that thread imports what the cluster needs, so that the command starts at o
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, MutableMapping
+from collections.abc import Callable, Mapping, MutableMapping
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.composition.entrance import Entrance
 
 if TYPE_CHECKING:
     from orchestrator.embedding.blocking import BlockingCluster
-    from orchestrator.embedding.cluster import Cluster
-
-STEP_SECONDS = 36.0
-"""The step by which virtual time advances while a client is connected."""
-PAUSE_SECONDS = 0.01
-"""Real time between two steps. Together they limit virtual time to an hour in a second, so that it does not run away
-from a command that computes for long between two requests."""
 
 
 class Companion:
-    """Starts a cluster behind ``entrance``. ``failed`` is called if that fails; ``failure`` then says why.
+    """Starts a cluster with ``options`` behind ``entrance``. ``failed`` is called if that fails; ``failure`` says why.
 
     ``started`` is set in either case.
     """
 
-    def __init__(
-        self, entrance: Entrance, nodes: int, *, virtual: bool, system_pods: bool, failed: Callable[[], None]
-    ) -> None:
+    def __init__(self, entrance: Entrance, options: Mapping[str, Any], *, failed: Callable[[], None]) -> None:
         self.failure = ""
         self.started = threading.Event()
-        self._entrance = entrance
-        self._nodes = nodes
-        self._virtual = virtual
-        self._system_pods = system_pods
+        self._options = {**options, "serve": entrance}
         self._failed = failed
         self._cluster: BlockingCluster | None = None
         threading.Thread(target=self._start, name="podium test", daemon=True).start()
@@ -45,10 +33,9 @@ class Companion:
         try:
             log_errors_only()
             from orchestrator.embedding import Cluster
+            from orchestrator.testing.pacing import let_time_pass
 
-            clock = "virtual" if self._virtual else "real"
-            options: dict[str, Any] = {"serve": self._entrance, "clock": clock, "system_pods": self._system_pods}
-            cluster = Cluster.start(self._nodes, **options)
+            cluster = Cluster.start(**self._options)
         except Exception as error:  # Report every kind of error, or the command would wait for ever.
             self.failure = f"{type(error).__name__}: {error}"
             self._failed()
@@ -56,7 +43,7 @@ class Companion:
         finally:
             self.started.set()
         self._cluster = cluster
-        if self._virtual:
+        if self._options["clock"] == "virtual":
             cluster.call(let_time_pass(cluster.cluster))  # type: ignore[arg-type]
 
     def report(self) -> list[tuple[str, str]]:
@@ -67,16 +54,6 @@ class Companion:
         from orchestrator.testing.failure import overview
 
         return self._cluster.call(overview(self._cluster.cluster))  # type: ignore[arg-type]
-
-
-async def let_time_pass(cluster: Cluster) -> None:
-    """Let the virtual time of a served cluster pass while clients are connected and wait."""
-    import asyncio
-
-    while True:
-        if cluster.door is not None and cluster.door.clients:
-            await cluster.pause(STEP_SECONDS)
-        await asyncio.sleep(PAUSE_SECONDS)
 
 
 def log_errors_only() -> None:

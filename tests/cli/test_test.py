@@ -6,11 +6,14 @@ import os
 import signal
 import subprocess
 import sys
+from datetime import datetime
 from pathlib import Path
 
 import pytest
 
-from orchestrator.cli.test import surroundings
+from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.test import read_rules, surroundings
+from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from tests.cli.starts import pair
 
 pytestmark = pytest.mark.slow
@@ -36,6 +39,17 @@ for event in watch.Watch().stream(batch.list_namespaced_job, "default", timeout_
         print("done")
         break
 """
+POLLER = """
+from kubernetes import client, config
+config.load_kube_config()
+batch = client.BatchV1Api()
+pod = {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "x:1"}]}}
+batch.create_namespaced_job("default", {"metadata": {"name": "j"}, "spec": {"template": pod}})
+while not (status := batch.read_namespaced_job("j", "default").status).succeeded:
+    pass
+print((status.completion_time - status.start_time).seconds // 60)
+"""
+PODIUM = f'podium() {{ {sys.executable} -m orchestrator.cli.main "$@"; }}'
 
 
 def start(folder: Path, *words: str) -> subprocess.Popen[str]:
@@ -84,6 +98,7 @@ def test_the_command_finds_this_cluster_and_these_stand_ins(tmp_path: Path) -> N
         (["--", "no-such-command"], 127, "cannot run no-such-command: No such file or directory"),
         ([], 2, "expected a command"),
         (["--nodes", "-1", "--", "true"], 2, "expected 0 to 5000 nodes, found -1"),
+        (["--behaviours", "missing.yaml", "--", "echo", "ran"], 2, "cannot read missing.yaml: No such file"),
     ],
 )
 def test_commands_that_need_no_cluster_end_at_once(words: list[str], code: int, message: str, tmp_path: Path) -> None:
@@ -112,6 +127,48 @@ def test_a_signal_reaches_the_command(tmp_path: Path) -> None:
 def test_virtual_time_passes_while_a_client_waits(tmp_path: Path) -> None:
     """An hour passes: ``ended`` would not wait for it."""
     assert ended(start(tmp_path, "--virtual", "--", sys.executable, "-c", HOUR))[:2] == (0, "done\n")
+
+
+def test_a_client_that_polls_sees_a_job_run_as_long_as_its_behaviour_says(tmp_path: Path) -> None:
+    rules = tmp_path / "rules.yaml"
+    rules.write_text("[{image: 'x:*', runSeconds: 3600}]")
+    found = ended(start(tmp_path, "--virtual", "--behaviours", str(rules), "--", sys.executable, "-c", POLLER))
+    assert found[:2] == (0, "60\n"), found[2]
+
+
+def test_advancing_costs_only_the_time_asked_for(tmp_path: Path) -> None:
+    script = f"{PODIUM}; for i in 1 2 3; do podium advance 1s; done"
+    out = ended(start(tmp_path, "--virtual", "--", "sh", "-c", script))[1]
+    first, *later = (datetime.fromisoformat(line.split()[-1]) for line in out.splitlines())
+    assert [(one - first).seconds for one in later] == [1, 2]
+
+
+def test_short_commands_do_not_use_up_an_outage(tmp_path: Path) -> None:
+    script = f"{PODIUM}; podium fault outage 30; ! podium get ns && podium advance 30s && podium get ns"
+    code, _, err = ended(start(tmp_path, "--virtual", "--", "sh", "-c", script))
+    assert code == 0, err
+    assert "its answer broke off" in err
+
+
+@pytest.mark.parametrize("start", ["", "runtime: simulated\nbehaviours: "])
+def test_rules_are_a_list_or_the_setting_of_a_daemon(start: str, tmp_path: Path) -> None:
+    (tmp_path / "rules.yaml").write_text(start + "[{image: a, exitCode: 3}]")
+    assert read_rules(tmp_path / "rules.yaml") == [Rule(Behaviour(exit_code=3), image="a")]
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("[", "is not YAML"),
+        ("", "expected a list of rules"),
+        ("image: a", "expected a list of rules"),
+        ("[{}, {runSecond: 1}]", r"behaviours\[1\]: .*runSecond"),
+    ],
+)
+def test_a_mistake_in_the_rules_is_named(text: str, message: str, tmp_path: Path) -> None:
+    (tmp_path / "rules.yaml").write_text(text)
+    with pytest.raises(CommandError, match=f"rules.yaml.*{message}"):
+        read_rules(tmp_path / "rules.yaml")
 
 
 def test_a_command_turns_time_and_faults(tmp_path: Path) -> None:

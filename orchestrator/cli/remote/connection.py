@@ -192,6 +192,8 @@ class Connection:
             why, then = f"its certificate is not trusted: {failure.verify_message}", "is this the right kubeconfig?"
         elif isinstance(failure, TimeoutError):
             why, then = f"no answer within {self._timeout:.0f} s", "`podium status` shows its health"
+        elif type(failure) is http.client.BadStatusLine:
+            why, then = "its answer broke off", "`podium status` shows its health"
         else:
             why = (failure.strerror if isinstance(failure, OSError) else "") or str(failure) or type(failure).__name__
             then = "`podium up` starts a cluster, --kubeconfig selects another"

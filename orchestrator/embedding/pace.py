@@ -1,0 +1,73 @@
+"""Decides from the requests of real-time clients how fast the virtual time of ``podium test --virtual`` passes. Pure.
+
+A client waits while it has a request in flight, such as a watch, or while it repeats a read on a connection that it
+keeps. An open connection alone says nothing: every short command has one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Hashable
+from dataclasses import dataclass, field
+
+MIN_STEP_SECONDS = 0.01
+MAX_STEP_SECONDS = 36.0
+STEP_SHARE = 0.1
+"""Each step is this share of the virtual time waited so far, so a short wait overshoots its end only a little."""
+LATE_SECONDS = 0.1
+"""A client counts as polling until its next read is overdue by one interval and this much."""
+MAX_READS = 1024
+"""The most reads remembered for a connection. A client that makes more different ones starts anew."""
+
+
+@dataclass(slots=True)
+class Reads:
+    """What one connection has read since its last write."""
+
+    latest: dict[str, float] = field(default_factory=dict)
+    """By URL: the real time of the latest read."""
+    polls_until: float = 0.0
+
+
+class Pace:
+    """Tracks whether clients wait. ``now`` is always real, monotonic time."""
+
+    def __init__(self) -> None:
+        self.held = False
+        """Whether no request has come since the last ``advance``: the test sees the time that it set."""
+        self._reads: dict[Hashable, Reads] = {}
+        self._waited = 0.0
+
+    def begin(self, connection: Hashable, read: str, now: float) -> bool:
+        """Note a request; ``read`` is its URL if it is a read, else "". Returns whether it continues a poll."""
+        self.held = False
+        if not read:
+            self._reads.pop(connection, None)
+            return False
+        reads = self._reads.setdefault(connection, Reads())
+        if len(reads.latest) >= MAX_READS:
+            reads.latest.clear()
+        polled, before = now < reads.polls_until, reads.latest.get(read)
+        reads.latest[read] = now
+        reads.polls_until = 0.0 if before is None else now + 2 * (now - before) + LATE_SECONDS
+        return polled and before is not None
+
+    def switched(self, *, hold: bool) -> None:
+        """The test has injected a fault or, with ``hold``, advanced time. Earlier waits must not carry past that."""
+        self.held |= hold
+        self._reads.clear()
+        self._waited = 0.0
+
+    def waits(self, connections: Collection[Hashable], now: float, *, in_flight: int = 0) -> bool:
+        """Whether a client waits. ``connections`` are those that are open, ``in_flight`` counts open requests."""
+        for closed in self._reads.keys() - set(connections):
+            del self._reads[closed]
+        if in_flight or any(now < reads.polls_until for reads in self._reads.values()):
+            return True
+        self._waited = 0.0
+        return False
+
+    def step(self) -> float:
+        """The virtual seconds of the next jump of a wait."""
+        seconds = min(max(STEP_SHARE * self._waited, MIN_STEP_SECONDS), MAX_STEP_SECONDS)
+        self._waited += seconds
+        return seconds
