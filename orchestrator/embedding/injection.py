@@ -14,7 +14,7 @@ from orchestrator.embedding.passing import Passing
 from orchestrator.embedding.plan import KillOne, Plan
 
 OUT_OF_SERVICE = {"key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoExecute"}
-"""The taint by which an operator declares that a machine is off for good."""
+"""The taint by which an operator declares that a machine is off."""
 
 
 class Faults:
@@ -42,15 +42,15 @@ class Faults:
             return await self._cluster.inject(fault)
 
     async def kill(self, what: str) -> bool:
-        """Crash the actor at a path, or remove a machine for good.
+        """Crash the actor at a path, or cut a machine's power and taint its node as out of service.
 
-        The node of a removed machine gets the out-of-service taint, so Kubernetes deletes its pods at once.
-        ``power_off`` adds no taint: the control plane has to detect the loss.
+        With the taint Kubernetes deletes the node's pods at once; after ``power_off`` the control plane has to detect
+        the loss. ``revive`` undoes both.
         """
         if what in self._cluster.system.cells:
             return await self.do(faults.Kill(what))
         await self.do(faults.PowerOff(what))
-        await self._set_taints(what, lambda taints: [*taints, OUT_OF_SERVICE])
+        await self._set_taints(what, lambda taints: [*_in_service(taints), OUT_OF_SERVICE])
         return True
 
     async def power_off(self, node: str) -> None:
@@ -63,7 +63,7 @@ class Faults:
         If the Node object was deleted, the machine registers a new one.
         """
         await self.do(faults.PowerOn(node))
-        await self._set_taints(node, lambda taints: [one for one in taints if one["key"] != OUT_OF_SERVICE["key"]])
+        await self._set_taints(node, _in_service)
 
     async def _set_taints(self, name: str, change: Callable[[Sequence[Object]], Sequence[Object]]) -> None:
         client = self._cluster.client
@@ -172,3 +172,7 @@ class Faults:
     async def heal(self) -> None:
         """End every fault except lost power."""
         await self.do(faults.Heal())
+
+
+def _in_service(taints: Sequence[Object]) -> list[Object]:
+    return [one for one in taints if one["key"] != OUT_OF_SERVICE["key"]]

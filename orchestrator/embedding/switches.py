@@ -8,7 +8,7 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, Protocol, get_type_hints
 
 import msgspec
@@ -19,8 +19,8 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.embedding.errors import NoSuchNode, NotSimulated
 from orchestrator.embedding.injection import Faults
+from orchestrator.embedding.served_door import ADVANCE
 
-ADVANCE = "/podium/v1/advance"
 FAULTS = "/podium/v1/faults"
 REAL_TIME = "this cluster needs virtual time for that; `podium test --virtual -- COMMAND` runs one that has it"
 METHODS = tuple(
@@ -96,11 +96,39 @@ class Switches:
         if asked.fault not in METHODS:
             raise errors.bad_request(f"fault: expected one of {', '.join(METHODS)}, found {asked.fault!r}")
         method = getattr(self._cluster.faults, asked.fault)
-        bound = inspect.signature(method).bind(*asked.arguments, **asked.options)
         types = get_type_hints(method)
-        values = {name: _converted(name, value, types[name]) for name, value in bound.arguments.items()}
+        values = {name: _converted(name, value, types[name]) for name, value in _named(asked, method).items()}
+        if values.get("times", 1) < 1:  # In Python 0 stands for an argument that was left out.
+            raise ValueError(f"times: expected 1 or more, found {values['times']}; without it a fault stays until heal")
         done = await method(**values)
-        return {"done": done is not False, "fault": self._cluster.suffered[-1].split("  ")[-1]}
+        told = self._cluster.suffered[-1].split("  ")[-1]
+        if asked.fault == "kill" and values["what"] in self._cluster.faults.off:
+            told += " and taint it as out of service"
+        return {"done": done is not False, "fault": told}
+
+
+def _named(asked: Inject, method: Callable[..., object]) -> dict[str, Any]:
+    """The arguments and options of ``asked`` by the names of the parameters of ``method``. Raises ``ValueError``."""
+    parameters = inspect.signature(method).parameters.values()
+    places = [one.name for one in parameters if one.kind is not one.KEYWORD_ONLY]
+    needed = [one.name for one in parameters if one.default is one.empty]
+    optional = [one.name for one in parameters if one.name not in needed]
+    arguments = asked.arguments
+    if places == ["nodes"] and len(arguments) > 1:
+        arguments = [arguments]
+    named = dict(zip(places, arguments, strict=False))
+    for name in asked.options:
+        if name in named:
+            raise ValueError(f"{asked.fault}: expected {name} once, found it as an argument and as an option")
+        if name not in needed and name not in optional:
+            expected = f"an option among {', '.join(optional)}" if optional else "no options"
+            raise ValueError(f"{asked.fault}: expected {expected}, found {name}")
+    named |= asked.options
+    if len(arguments) > len(places) or not named.keys() >= set(needed):
+        usage = " ".join(name.upper() if name in needed else f"[{name.upper()}]" for name in places)
+        found = " ".join(map(str, asked.arguments))
+        raise ValueError(f"{asked.fault}: expected {usage or 'no arguments'}, found {found or 'no arguments'}")
+    return named
 
 
 def _converted(name: str, value: Any, wanted: Any) -> Any:

@@ -35,12 +35,35 @@ async def test_faults_take_texts_as_values() -> None:
         }
 
 
+@pytest.mark.parametrize("arguments", [["node-1", "node-2"], [["node-1", "node-2"]]])
+async def test_a_partition_takes_several_nodes(arguments: list[Any]) -> None:
+    async with Cluster(nodes=2, clock="virtual") as cluster:
+        answer = await turn(cluster, FAULTS, fault="partition", arguments=arguments)
+        assert answer["fault"] == "partition node-1, node-2"
+
+
+async def test_killing_a_node_tells_of_its_taint_and_can_be_repeated() -> None:
+    async with Cluster(nodes=1, clock="virtual") as cluster:
+        for _ in range(2):
+            answer = await turn(cluster, FAULTS, fault="kill", arguments=["node-1"])
+            assert answer["fault"] == "power off node-1 and taint it as out of service"
+        assert len((await cluster.get("node/node-1")).spec.taints) == 1
+
+
 @pytest.mark.parametrize(
     ("path", "body", "message"),
     [
         (FAULTS, {"fault": "explode"}, "expected one of kill, .* found 'explode'"),
         (FAULTS, {"fault": "do", "arguments": [1]}, "expected one of kill"),
-        (FAULTS, {"fault": "refuse"}, "missing a required argument: 'code'"),
+        (FAULTS, {"fault": "refuse"}, r"refuse: expected CODE \[WHO\], found no arguments"),
+        (FAULTS, {"fault": "partition"}, "partition: expected NODES, found no arguments"),
+        (FAULTS, {"fault": "revive", "arguments": ["a", "b"]}, "revive: expected NODE, found a b"),
+        (FAULTS, {"fault": "heal", "arguments": ["a"]}, "heal: expected no arguments, found a"),
+        (FAULTS, {"fault": "heal", "options": {"who": "x"}}, "heal: expected no options, found who"),
+        (FAULTS, {"fault": "outage", "arguments": [1], "options": {"times": 1}}, "option among who, found times"),
+        (FAULTS, {"fault": "outage", "arguments": [1, "a"], "options": {"who": "b"}}, "expected who once"),
+        (FAULTS, {"fault": "refuse", "arguments": [429], "options": {"times": 0}}, "times: expected 1 or more"),
+        (FAULTS, {"fault": "drop", "arguments": [1], "options": {"times": "0"}}, "times: expected 1 or more"),
         (FAULTS, {"fault": "refuse", "arguments": ["many"]}, "code: expected a whole number, found 'many'"),
         (FAULTS, {"fault": "power_off", "arguments": ["node-9"]}, "found 'node-9'"),
         (FAULTS, {"falt": "heal"}, "missing required field|unknown field"),

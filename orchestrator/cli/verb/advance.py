@@ -16,8 +16,15 @@ STEP_SECONDS = 3600.0
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("span", type=durations.seconds, help="30s · 90m · 24h · 7d")
+    parser.add_argument("span", type=span, help="30s · 90m · 24h · 7d")
     sessions.arguments(parser)
+
+
+def span(text: str) -> float:
+    """An argparse type. ``durations.seconds`` alone reads a negative duration as a week, as kubectl's timeouts do."""
+    if text.startswith("-"):
+        raise argparse.ArgumentTypeError(f"expected 0 or more, found {text}")
+    return durations.seconds(text)
 
 
 def run(options: argparse.Namespace) -> int:

@@ -13,21 +13,22 @@ from orchestrator.cli.terminal import CommandError
 PATH = "/podium/v1/faults"
 REFUSED = "this cluster takes no faults; a daemon with real containers needs the setting `faults: true`"
 OPTIONS = ("who", "verb", "path", "times", "retry_after", "applied", "silent", "message")
+OF_NODES = ("kill", "power-off", "revive", "partition", "clock-skew")
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "fault",
         help="drop SHARE · delay SECONDS · refuse CODE · time-out SECONDS · outage SECONDS · cut-watches [RESOURCE] · "
-        "kill WHAT · power-off NODE · revive NODE · partition NODE · slow-disk SECONDS · fail-pull IMAGE · "
-        "clock-skew NODE SECONDS · heal",
+        "kill NODE|ACTOR · power-off NODE · revive NODE · partition NODE... · slow-disk SECONDS · "
+        "fail-pull IMAGE · clock-skew NODE SECONDS · heal",
     )
     parser.add_argument("arguments", nargs="*", help="as in the list above")
     parser.add_argument("-l", "--selector", metavar="LABELS", help="in place of NODE: each node with these labels")
     parser.add_argument("--who", metavar="PATTERN", help="only clients with this user name or User-Agent, as kopf*")
     parser.add_argument("--verb", metavar="VERBS", help="only these requests, as create,patch")
     parser.add_argument("--path", metavar="PATTERN", help="only requests for these resources or URL paths, as pods")
-    parser.add_argument("--times", type=int, metavar="N", help="end the fault after N effects")
+    parser.add_argument("--times", type=int, metavar="N", help="end the fault after N effects (default: at heal)")
     parser.add_argument("--retry-after", type=int, metavar="SECONDS", help="refuse: the header Retry-After")
     parser.add_argument("--applied", action="store_true", default=None, help="time-out: perform the request anyway")
     parser.add_argument("--silent", action="store_true", default=None, help="cut-watches: do not notify the watcher")
@@ -37,6 +38,8 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     body = request(options)
+    if options.selector and options.fault.replace("_", "-") not in OF_NODES:
+        raise CommandError(f"podium fault: -l is for {', '.join(OF_NODES)}, not for {options.fault}", code=2)
     with Session.begin(options) as session:
         if not options.selector:
             return _inject(session, body)

@@ -1,0 +1,13 @@
+from __future__ import annotations
+
+import argparse
+
+import pytest
+
+from orchestrator.cli.verb.advance import span
+
+
+def test_time_does_not_go_back() -> None:
+    assert span("90m") == 5400
+    with pytest.raises(argparse.ArgumentTypeError, match="expected 0 or more, found -5"):
+        span("-5")
