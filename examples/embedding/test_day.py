@@ -36,9 +36,9 @@ async def test_a_backup_runs_every_hour(cluster):
 @pytest.mark.cluster(nodes=1)
 async def test_replicas_follow_the_load_of_a_day(cluster):
     def load(age, now):  # of one pod, in millicores
-        return 60 + 50 * math.sin(2 * math.pi * now / 86_400)
+        return 30 + 25 * math.sin(2 * math.pi * now / 86_400)
 
-    cluster.behave(Rule(Behaviour(cpu_curve=load), image="nginx:*"))
+    cluster.behave(Rule(Behaviour(cpu_curve=load), image="podium/web*"))
     await cluster.apply("web.yaml")
     await cluster.apply(HPA)
     seen = set()

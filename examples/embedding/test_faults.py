@@ -15,7 +15,7 @@ async def test_a_disconnected_node_becomes_ready_again(cluster):
 
 
 async def test_failed_pulls_are_retried(cluster):
-    await cluster.faults.fail_pull("nginx:*")
+    await cluster.faults.fail_pull("podium/web*")
     await cluster.apply("web.yaml")
     await cluster.advance(minutes=1)
     assert (await cluster.get("deployment/web")).status.get("readyReplicas", 0) == 0

@@ -20,7 +20,7 @@ def test_the_same_verbs_block_in_a_test_that_is_not_async(cluster):
     assert len(cluster.list("pods", app="web")) == 3
 
 
-@pytest.mark.cluster(nodes=1, cpu="250m")
+@pytest.mark.cluster(nodes=1, cpu="120m")  # each pod asks for 50m
 async def test_a_failed_wait_says_what_was_missing(cluster):
     await cluster.apply("web.yaml")
     with pytest.raises(Unmet, match="2 of 3 pods ready"):

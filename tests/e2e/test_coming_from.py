@@ -20,17 +20,20 @@ BUILD_SECONDS = 1200
 """Go keeps compiled libraries in its cache. Only the first run on a machine takes minutes."""
 
 
-def run(part: str, folder: Path, programs: Path, seconds: float) -> str:
-    """Run the first commands of a part of the manual in ``folder``. Returns their output."""
+def run(part: str, folder: Path, programs: Path, seconds: float, block: int = 0) -> str:
+    """Run a block of commands of a part of the manual in ``folder``. Returns their output."""
     text = (ROOT / "docs/testing.md").read_text().partition(f"## Coming from {part}\n")[2]
-    found = re.search(r"```sh\n(.*?)```", text, re.DOTALL)
-    assert found
+    script = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)[block]
+    return run_script(script, folder, programs, seconds)
+
+
+def run_script(script: str, folder: Path, programs: Path, seconds: float) -> str:
     podium = programs / "podium"
     podium.write_text(f'#!/bin/sh\nexec {sys.executable} -m orchestrator.cli.main "$@"\n')
     podium.chmod(0o755)
     environment = {**os.environ, "PATH": f"{programs}:{os.environ['PATH']}", "PYTHONPATH": str(ROOT)}
     done = subprocess.run(
-        ["sh", "-c", found[1]], cwd=folder, env=environment, capture_output=True, text=True, timeout=seconds
+        ["sh", "-c", script], cwd=folder, env=environment, capture_output=True, text=True, timeout=seconds
     )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
@@ -41,6 +44,17 @@ def test_kind(tmp_path: Path) -> None:
     output = run("kind", ROOT, tmp_path, SECONDS)
     assert "deployment.apps/web condition met" in output
     assert re.search(r"^web-\S+ +1/1 +Running", output, re.MULTILINE)
+
+
+def test_helm_test_with_behaviours(tmp_path: Path) -> None:
+    (tmp_path / "helm").symlink_to(binary("helm"))
+    assert re.search(r"Phase: +Succeeded", run("kind", tmp_path, tmp_path, SECONDS, block=1))
+
+
+def test_kubectl_fails_in_an_outage(tmp_path: Path) -> None:
+    (tmp_path / "kubectl").symlink_to(binary("kubectl-1.37"))
+    script = "podium fault outage 30; ! kubectl get ns default && podium advance 30s && kubectl get ns default"
+    assert "Active" in run_script(f"podium test --virtual -- sh -c '{script}'", tmp_path, tmp_path, SECONDS)
 
 
 @pytest.mark.skipif(not shutil.which("go"), reason="no Go toolchain")

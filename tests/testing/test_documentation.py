@@ -56,5 +56,9 @@ def test_each_code_block_is_part_of_a_tested_example(page: str, number: int) -> 
     assert not closest, f"docs/{page}, block {number + 1}: in no file of examples:\n{closest[0]}"
 
 
+def test_the_examples_run_with_the_manifest_that_the_pages_name() -> None:
+    assert (ROOT / "examples/embedding/web.yaml").read_text() == (ROOT / "examples/web.yaml").read_text()
+
+
 def test_the_pages_have_code_blocks() -> None:
     assert len(CASES) >= 8
