@@ -19,17 +19,19 @@ from orchestrator.apiserver.server import ApiServer
 from orchestrator.composition.pki import Pki, prepare
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.ports import free_port
+from orchestrator.store.log import Log
 from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.sqlite_log import SqliteLog
 from orchestrator.store.store import Store
 from tests.oracle.cases import setup
 from tests.oracle.groups import GROUPS
 from tests.oracle.record import Server
 
 
-async def _serve(pki: Pki, port: int, ready: threading.Event, stop: asyncio.Event) -> None:
+async def _serve(pki: Pki, log: Log, port: int, ready: threading.Event, stop: asyncio.Event) -> None:
     config = ServerConfig(service_cidr="10.96.0.0/12")
     async with System("oracle") as system:
-        store = await system.spawn(lambda: Store(MemoryLog()), name="store")
+        store = await system.spawn(lambda: Store(log), name="store")
         api = await system.spawn(
             lambda: ApiServer(store, config, tokens=pki.tokens, client_ca=pki.ca_certificate), name="apiserver"
         )
@@ -39,14 +41,15 @@ async def _serve(pki: Pki, port: int, ready: threading.Event, stop: asyncio.Even
 
 
 @contextmanager
-def serving(directory: Path) -> Iterator[Server]:
+def serving(directory: Path, *, on_disk: bool = False) -> Iterator[Server]:
     """A server on a thread of its own, and a client that is its administrator."""
     port = free_port()
     url = f"https://127.0.0.1:{port}"
     config = ClusterConfig(data_dir=directory, listen=("127.0.0.1", port), runtime="simulated")
     pki = prepare(config, url, time.time())
     loop, ready, stop = asyncio.new_event_loop(), threading.Event(), asyncio.Event()
-    thread = threading.Thread(target=loop.run_until_complete, args=(_serve(pki, port, ready, stop),), daemon=True)
+    log = SqliteLog(directory / "log.sqlite") if on_disk else MemoryLog()
+    thread = threading.Thread(target=loop.run_until_complete, args=(_serve(pki, log, port, ready, stop),), daemon=True)
     thread.start()
     assert ready.wait(30), "the server did not start"
     server = Server(url, token="")

@@ -99,7 +99,7 @@ def main() -> int:
     parser.add_argument("--requests", type=int, default=100_000)
     options = parser.parse_args()
     failures: list[str] = []
-    with tempfile.TemporaryDirectory() as name, serving(Path(name)) as server:
+    with tempfile.TemporaryDirectory() as name, serving(Path(name), on_disk=True) as server:
         prepare(server)
         share = options.requests // 10 // CLIENTS
         streams = [requests(options.seed * CLIENTS + number, share * 10) for number in range(CLIENTS)]
