@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+from collections.abc import Mapping
 from typing import Any
 
 from orchestrator.api.cells import age_of, columns, name_of
@@ -42,12 +43,12 @@ GROUP_PRIORITIES = {
 }
 """The order of the built-in groups, as upstream."""
 REPLACEABLE = frozenset(("metrics.k8s.io",))
-"""Built-in API groups that an aggregated API server, such as metrics-server, may take over."""
+"""Built-in API groups that an aggregated API server, such as metrics-server, may take over. As in Kubernetes they have
+no APIService until that server is installed: helm refuses to install a chart if one of its objects exists."""
 VERSION_PRIORITIES = {
     ("", "v1"): 1,
     ("autoscaling", "v2"): 30,
     ("flowcontrol.apiserver.k8s.io", "v1"): 21,
-    ("metrics.k8s.io", "v1beta1"): 100,  # as in metrics-server's manifest, so that its apply has no conflict
 }
 _STAGES = {"": 15, "beta": 12, "alpha": 9}
 CUSTOM_PRIORITY = 1000
@@ -72,16 +73,18 @@ def local_service(group: str, version: str) -> Object:
 
 
 def built_in_services() -> dict[str, Object]:
-    """The APIServices of the built-in groups by name. The group of APIServices itself has none."""
-    versions = dict.fromkeys((each.group, each.version) for each in schema().served if each.group != GROUP)
+    """The APIServices of the built-in groups by name. Replaceable groups and that of APIServices itself have none."""
+    without = {GROUP, *REPLACEABLE}
+    versions = dict.fromkeys((each.group, each.version) for each in schema().served if each.group not in without)
     return {service["metadata"]["name"]: service for service in (local_service(*version) for version in versions)}
 
 
-def takes_over(new: Object, stored: Object) -> bool:
-    """Whether ``new`` hands a replaceable group to another server, while ``stored`` is this server's own entry."""
-    spec, labels = stored["spec"], stored["metadata"].get("labels") or {}
-    is_own = labels.get(AUTOMANAGED) == "onstart" and spec.get("service") is None
-    return is_own and spec.get("group") in REPLACEABLE and new["spec"].get("service") is not None
+def is_obsolete(labels: Mapping[str, str], spec: Object) -> bool:
+    """Whether an APIService is the entry that earlier releases kept for a replaceable group.
+
+    A manifest that was applied over that entry has left the label and added a Service.
+    """
+    return labels.get(AUTOMANAGED) == "onstart" and spec.get("group") in REPLACEABLE and spec.get("service") is None
 
 
 def _initial_status(obj: Object) -> Object:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from orchestrator.api.apiregistration import local_service
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS
 from tests.controllers.served import Served, served
 
 CONTROLLERS = ("apiservice-registration", "customresourcedefinition")
+METRICS = "v1beta1.metrics.k8s.io"
 
 
 def definition() -> Object:
@@ -23,7 +25,7 @@ async def services(s: Served) -> dict[str, Object]:
 async def test_built_in_groups_are_available_from_the_start() -> None:
     async with served() as s:
         found = await services(s)
-        assert {"v1.", "v1.apps", "v2.autoscaling", "v1.networking.k8s.io", "v1beta1.metrics.k8s.io"} <= found.keys()
+        assert {"v1.", "v1.apps", "v2.autoscaling", "v1.networking.k8s.io"} <= found.keys()
         assert found["v1.apps"]["spec"] == {
             "group": "apps",
             "version": "v1",
@@ -62,3 +64,22 @@ async def test_one_that_a_user_made_stays() -> None:
         await s.settle()
         [condition] = (await services(s))["v1.mine"]["status"]["conditions"]
         assert (condition["status"], condition["reason"]) == ("False", "ServiceNotFound")
+
+
+async def test_the_entry_for_metrics_of_an_earlier_release_is_deleted() -> None:
+    async with served(*CONTROLLERS) as s:
+        await s.client.create(APISERVICES, local_service("metrics.k8s.io", "v1beta1"))
+        await s.settle()
+        assert METRICS not in await services(s)
+
+
+async def test_that_of_a_metrics_server_stays_until_it_is_uninstalled_and_does_not_come_back() -> None:
+    applied_over_the_old_entry = local_service("metrics.k8s.io", "v1beta1")
+    applied_over_the_old_entry["spec"]["service"] = {"name": "metrics-server", "namespace": "kube-system"}
+    async with served(*CONTROLLERS) as s:
+        await s.client.create(APISERVICES, applied_over_the_old_entry)
+        await s.settle()
+        assert METRICS in await services(s)
+        await s.client.delete(APISERVICES, METRICS)
+        await s.settle()
+        assert METRICS not in await services(s)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from orchestrator.api import apiregistration
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Encoded, Object, encode, encode_part
@@ -21,10 +20,10 @@ def set_change(write: Write) -> None:
         version = new["metadata"].get("resourceVersion")
         if version and _is_revision(version) and not write.call.options.dry_run:  # after admission, as upstream
             raise errors.bad_request("resourceVersion should not be set on objects to be created")
-        if current is not None and not _gives_way(write, new, current):
+        if current is not None:
             raise errors.already_exists(write.resource.group, write.resource.plural, new["metadata"]["name"])
-        write.result, expected = encode(new), 0 if current is None else current.mod_revision
-        write.change = Change(write.key, write.result.parts(), expected, index_fields(stored, new))
+        write.result = encode(new)
+        write.change = Change(write.key, write.result.parts(), 0, index_fields(stored, new))
     elif is_released(new):
         write.result = encoded_of(current) if write.call.subresource else encode(new)
         write.change = Change(current.key, None, current.mod_revision)
@@ -34,13 +33,6 @@ def set_change(write: Write) -> None:
         write.result = made = _encoded_over(new, old, current)
         fields = _fields(write, stored, new)
         write.change = Change(current.key, changed_parts(made, current), current.mod_revision, fields)
-
-
-def _gives_way(write: Write, new: Object, current: Value) -> bool:
-    """Whether a create replaces the stored object: Kubernetes has no APIService for metrics until one is created."""
-    if write.resource.group != apiregistration.GROUP:
-        return False
-    return apiregistration.takes_over(new, encoded_of(current).decode())
 
 
 def _is_revision(text: str) -> bool:

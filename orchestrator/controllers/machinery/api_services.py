@@ -2,13 +2,14 @@
 
 Those of the built-in groups exist from the start and are created again when they are deleted. Those of custom kinds
 come and go with the definitions. APIServices that users create for servers of their own are left alone.
+The entry for ``metrics.k8s.io`` that earlier releases stored is deleted, so that metrics-server can be installed.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
-from orchestrator.api.apiregistration import AUTOMANAGED, built_in_services, local_service
+from orchestrator.api.apiregistration import AUTOMANAGED, built_in_services, is_obsolete, local_service
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.definitions import definition_of
 from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS
@@ -44,14 +45,18 @@ class ApiServices(Controller, kind=APISERVICES):
 
     async def reconcile(self, key: str) -> Outcome:
         held = self.cache(APISERVICES).get_key(key)
-        if held is not None and held.labels.get(AUTOMANAGED) != "true":
+        if held is not None and held.labels.get(AUTOMANAGED) != "true" and not is_obsolete(held.labels, held.spec):
             return DONE
         wanted = self._wanted(key)
         if (held is None) is (wanted is None):
             return DONE
-        request = delete(APISERVICES, key) if wanted is None else create(APISERVICES, wanted, want=Want.REVISION)
+        if wanted is None:
+            assert held is not None
+            request = delete(APISERVICES, key, revision=held.revision)  # a user may have given it a Service since
+        else:
+            request = create(APISERVICES, wanted, want=Want.REVISION)
         refused = refusals(await self.write(key, APISERVICES, [request]))
-        lasting = [message for _, reason, message in refused if reason not in ("AlreadyExists", "NotFound")]
+        lasting = [message for _, reason, message in refused if reason not in ("AlreadyExists", "NotFound", "Conflict")]
         return retry(lasting[0]) if lasting else DONE
 
     def _wanted(self, name: str) -> Object | None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.protocol import Options, PatchType
 from tests.apiserver.desk import Desk, body_of, define, desk
 
 
@@ -14,26 +13,13 @@ def api_service(group: str, version: str, **more: object) -> Object:
     return {"metadata": {"name": f"{version}.{group}"}, "spec": spec}
 
 
-async def test_the_api_service_of_a_metrics_server_can_be_created_once() -> None:
+async def test_the_api_service_of_a_metrics_server_does_not_exist_until_it_is_created() -> None:
     service = {"namespace": "kube-system", "name": "meter", "port": 443}
     handed = api_service("metrics.k8s.io", "v1beta1", service=service)
     async with desk() as api:
-        assert (await api.create("apiservices", api_service("metrics.k8s.io", "v1beta1"))).code == 409
+        assert (await api.get("apiservices", "v1beta1.metrics.k8s.io"))["code"] == 404
         assert (await api.create("apiservices", api_service("apps", "v1", service=service))).code == 409
         assert [(await api.create("apiservices", handed)).code for _ in range(2)] == [201, 409]
-        stored = await api.get("apiservices", "v1beta1.metrics.k8s.io")
-        assert stored["spec"]["service"] == service
-        assert "labels" not in stored["metadata"]
-        assert [each["reason"] for each in stored["status"]["conditions"]] == ["ServiceNotFound"]
-
-
-async def test_the_api_service_of_a_metrics_server_can_be_applied_without_force() -> None:
-    head = {"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService"}
-    handed = head | api_service("metrics.k8s.io", "v1beta1", service={"namespace": "kube-system", "name": "meter"})
-    async with desk() as api:
-        options = Options(field_manager="me")
-        answer = await api.patch("apiservices", "v1beta1.metrics.k8s.io", handed, PatchType.APPLY, options=options)
-        assert answer.code == 200
 
 
 async def define_as(api: Desk, kind: str) -> None:
