@@ -55,7 +55,7 @@ def _faults(value: Any, schema: Object, path: Path, old: Any) -> Iterator[FieldE
         if not (isinstance(value, str) or _is(value, "integer")):
             yield _wrong_type(value, "integer,string", path)
             return
-    elif wanted and not _is(value, wanted):
+    elif wanted and not _is(value, wanted) and not _passes_as_string(value, schema):
         yield _wrong_type(value, wanted, path)
         return
     yield from _valued(value, schema, path)
@@ -95,6 +95,11 @@ def _is(value: Any, wanted: str) -> bool:
     if wanted == "integer" and found == "number":
         return isinstance(value, float) and value.is_integer() and abs(value) < MAX_INTEGER
     return found == wanted
+
+
+def _passes_as_string(value: Any, schema: Object) -> bool:
+    """Kubernetes' validator does not check the type of an array where a string with a known format is expected."""
+    return isinstance(value, list) and schema["type"] == "string" and check_of(schema.get("format") or "") is not None
 
 
 def _wrong_type(value: Any, wanted: str, path: Path) -> FieldError:

@@ -156,3 +156,12 @@ def test_an_object_inside_another_says_what_it_is() -> None:
     wrong = told({"apiVersion": "a/b/c", "kind": "pod!"}, **schema)
     assert wrong[0] == 'spec.apiVersion: Invalid value: "a/b/c": unexpected GroupVersion string: a/b/c'
     assert wrong[1].startswith('spec.kind: Invalid value: "pod!": may have mixed case, but should otherwise match: ')
+
+
+def test_an_array_passes_as_a_string_only_if_the_string_has_a_known_format() -> None:
+    assert told(["a"], type="string", format="date-time") == []
+    assert told({"a": 1}, type="string", format="date-time") != []
+    for schema in ({"type": "string"}, {"type": "string", "format": "colour"}, {"type": "integer", "format": "int32"}):
+        assert told(["a"], **schema) == [
+            f'spec: Invalid value: "array": spec in body must be of type {schema["type"]}: "array"'
+        ]
