@@ -11,8 +11,8 @@ In reading order:
 
 - ``schema``: resources and types, read from ``generated/``
 - ``strategy``, ``rules``: what the rules of a kind consist of, and where they are found
-- ``core/`` and the modules named after API groups: the rules; ``cells``, ``counts`` and ``kind_warnings`` are
-  shared by them
+- ``core/`` and the modules named after API groups: the rules; ``cells``, ``counts``, ``kind_warnings`` and
+  ``status_conditions`` are shared by them
 - ``jsontext``, ``yamltext``, ``protobuf``, ``protobuf_writer``, ``wire``: request and response bodies
 - ``check``, ``decoding``, ``zeros``: decoding as Go does it, with pruning and zero values
 - ``cel/``: the language of validation rules and of admission

@@ -14,6 +14,7 @@ from orchestrator.api.admission_terms import ANY, BOOL, CONFIGURATION, PATCH, TE
 from orchestrator.api.cel.errors import CelError
 from orchestrator.api.cel.names import is_name
 from orchestrator.api.cells import UNSET, age_of, columns, name_of
+from orchestrator.api.status_conditions import check_conditions
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, invalid, not_supported, required
@@ -320,6 +321,7 @@ def _policy_rules(
         unconditional_update=False,
         default=_default_policy,
         check=check,
+        check_status=check_conditions,
         columns=columns("Name", column, "ParamKind", "Age"),
         row=_policy_row(key),
     )

@@ -1,0 +1,44 @@
+"""The conditions in the status of a ValidatingAdmissionPolicy."""
+
+from __future__ import annotations
+
+import pytest
+
+from orchestrator.api.rules import rules
+from orchestrator.apimachinery.encoded import Object
+
+READY = {"type": "Ready", "status": "True", "lastTransitionTime": "2026-01-01T00:00:00Z", "reason": "Checked"}
+
+
+def told(new: list[Object], old: list[Object]) -> list[str]:
+    check = rules("admissionregistration.k8s.io", "ValidatingAdmissionPolicy").check_status
+    return [each.field for each in check({"status": {"conditions": new}}, {"status": {"conditions": old}})]
+
+
+def test_a_type_occurs_once() -> None:
+    assert told([READY], []) == []
+    assert told([READY, READY], [READY]) == ["status.conditions[1]"]
+
+
+@pytest.mark.parametrize(
+    ("key", "value"),
+    [
+        ("type", ""),
+        ("type", "a b"),
+        ("status", ""),
+        ("status", "Maybe"),
+        ("observedGeneration", -1),
+        ("lastTransitionTime", None),
+        ("reason", ""),
+        ("reason", "1st"),
+        pytest.param("reason", "a" * 1025, id="long reason"),
+        pytest.param("message", "a" * 32769, id="long message"),
+    ],
+)
+def test_a_wrong_field_is_named(key: str, value: object) -> None:
+    assert told([{**READY, key: value}], []) == [f"status.conditions[0].{key}"]
+
+
+def test_wrong_conditions_that_are_stored_may_stay() -> None:
+    stored = [{"type": "Old"}, {"type": "Old"}]
+    assert told([*stored, READY], stored) == []
