@@ -48,10 +48,21 @@ def default_autoscaler(obj: Object) -> None:
     if not spec.get("metrics"):
         target = {"type": "Utilization", "averageUtilization": DEFAULT_UTILIZATION}
         spec["metrics"] = [{"type": "Resource", "resource": {"name": "cpu", "target": target}}]
+    for metric in spec["metrics"]:
+        _fill_selectors(metric)
     behavior = spec.get("behavior")
     if behavior is not None:
         behavior["scaleUp"] = _with_defaults(behavior.get("scaleUp"), _UP)
         behavior["scaleDown"] = _with_defaults(behavior.get("scaleDown"), _DOWN)
+
+
+def _fill_selectors(metric: Object) -> None:
+    """Go writes the key and operator of a requirement even if they are empty. No validation refuses these."""
+    for source in ("external", "object", "pods"):
+        selector = ((metric.get(source) or {}).get("metric") or {}).get("selector") or {}
+        for requirement in selector.get("matchExpressions") or ():
+            requirement.setdefault("key", "")
+            requirement.setdefault("operator", "")
 
 
 def _with_defaults(rules: Object | None, defaults: Object) -> Object:

@@ -77,7 +77,9 @@ def default_job(obj: Object) -> None:
 
 
 def _default_failure_policy(policy: Object | None) -> None:
-    for rule in (policy or {}).get("rules") or ():
+    if policy is None:
+        return
+    for rule in policy.setdefault("rules", None) or ():
         for pattern in rule.get("onPodConditions") or ():
             if not pattern.get("status"):
                 pattern["status"] = "True"
@@ -92,6 +94,7 @@ def default_cron_job(obj: Object) -> None:
     job = spec.setdefault("jobTemplate", {})
     job.setdefault("metadata", {})
     default_template(job.setdefault("spec", {}).setdefault("template", {}))
+    _default_failure_policy(job["spec"].get("podFailurePolicy"))
 
 
 def _create_job(obj: Object) -> None:
@@ -237,9 +240,17 @@ def _check_job_update(new: Object, old: Object) -> list[FieldError]:
         errors.extend(_check_new_job(new))
     errors.extend(immutable(_SPEC.child("selector"), after.get("selector"), before.get("selector")))
     errors.extend(_check_template_update(after, before, old))
-    for key in ("completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"):
+    if _failure_rules(after) != _failure_rules(before):
+        errors.append(invalid(_SPEC.child("podFailurePolicy"), after.get("podFailurePolicy"), IMMUTABLE))
+    for key in ("completionMode", "backoffLimitPerIndex", "managedBy", "successPolicy"):
         errors.extend(immutable(_SPEC.child(key), after.get(key), before.get(key)))
     return errors
+
+
+def _failure_rules(spec: Object) -> list[Object] | None:
+    """None without a policy. Rules that are absent, null or empty are the same."""
+    policy = spec.get("podFailurePolicy")
+    return None if policy is None else policy.get("rules") or []
 
 
 def _check_new_job(obj: Object) -> list[FieldError]:

@@ -77,3 +77,38 @@ def test_the_conversion_of_a_definition_needs_a_strategy() -> None:
     assert wrong == ["spec.conversion.strategy"]
     assert updated(made(*kind, spec, "widgets.example.com")[0], conversion={})[1] == wrong
     assert updated(stored, versions=[{**version, "deprecated": True}])[1] == []
+
+
+def test_an_unbound_claim_cannot_gain_an_empty_attributes_class_and_may_keep_one() -> None:
+    assert updated(made("v1", "PersistentVolumeClaim", CLAIM)[0], volumeAttributesClassName="")[1] == ["spec"]
+    stored = made("v1", "PersistentVolumeClaim", {**CLAIM, "volumeAttributesClassName": ""})[0]
+    assert updated(stored, volumeName="data")[1] == []
+
+
+def test_a_failure_policy_without_rules_gets_null_which_is_no_change() -> None:
+    template = {"spec": {**POD, "restartPolicy": "Never"}}
+    stored, wrong = made("batch/v1", "Job", {"template": template, "podFailurePolicy": {}})
+    assert (stored["spec"]["podFailurePolicy"], wrong) == ({"rules": None}, [])
+    stored["spec"]["podFailurePolicy"] = {}
+    assert updated(stored, parallelism=2)[1] == []
+    assert updated(stored, podFailurePolicy=None)[1] == ["spec.podFailurePolicy"]
+
+
+def test_the_failure_policy_of_a_cron_job_gets_the_defaults_of_a_job() -> None:
+    rule = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}
+    job = {"template": {"spec": {**POD, "restartPolicy": "Never"}}, "podFailurePolicy": {"rules": [rule]}}
+    stored, wrong = made("batch/v1", "CronJob", {"schedule": "@daily", "jobTemplate": {"spec": job}})
+    [defaulted] = stored["spec"]["jobTemplate"]["spec"]["podFailurePolicy"]["rules"]
+    assert (defaulted["onPodConditions"], wrong) == ([{"type": "DisruptionTarget", "status": "True"}], [])
+
+
+def test_an_empty_requirement_in_the_selector_of_a_metric_gets_its_zero_values() -> None:
+    metric = {"name": "queue", "selector": {"matchExpressions": [None]}}
+    source = {"type": "External", "external": {"metric": metric, "target": {"type": "Value", "value": "3"}}}
+    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+    spec = {"maxReplicas": 2, "scaleTargetRef": target, "metrics": [source]}
+    stored, wrong = made("autoscaling/v2", "HorizontalPodAutoscaler", spec)
+    selector = stored["spec"]["metrics"][0]["external"]["metric"]["selector"]
+    assert (selector, wrong) == ({"matchExpressions": [{"key": "", "operator": ""}]}, [])
+    selector["matchExpressions"] = [{}]
+    assert updated(stored, maxReplicas=3)[1] == []

@@ -91,7 +91,9 @@ def _check_claim_update(new: Object, old: Object) -> list[FieldError]:
         was["storageClassName"] = fixed.get("storageClassName")
     gains_source = "dataSourceRef" in new_spec and old_spec.keys().isdisjoint(_DATA_SOURCES)
     errors = check_data_sources(new_spec, _SPEC) if gains_source else []
-    if gains_source or _set(fixed) != _set(was) or new_spec.get("selector") != old_spec.get("selector"):
+    # These are pointers in Go, where an empty value differs from none.
+    differs = any(fixed.get(key) != was.get(key) for key in ("selector", _ATTRIBUTES))
+    if gains_source or differs or _set(fixed) != _set(was):
         text = (
             "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims"
         )
