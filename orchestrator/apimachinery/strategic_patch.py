@@ -11,7 +11,7 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.json_patch import PatchError
-from orchestrator.apimachinery.shapes import Shape
+from orchestrator.apimachinery.shapes import OMIT_EMPTY, Shape
 
 DIRECTIVE = "$patch"
 RETAIN_KEYS = "$retainKeys"
@@ -99,6 +99,7 @@ def _merge_list(original: list[Any], patch: list[Any], type: Shape | None, order
     replaced, rest, patch = _special(original, patch, key)
     if replaced:
         return [_plain(item) for item in patch]
+    _demand_keys(rest, key, type.items)
     merged = _merge_elements(rest, patch, key, type.items)
     return _ordered(merged, patch if order is None else order, original, lambda item: _comparable(item.get(key)))
 
@@ -132,6 +133,14 @@ def _key_of(item: Object, key: str) -> Any:
     if key not in item:
         raise PatchError(f"map: {go_text(item)} does not contain declared merge key: {key}")
     return item[key]
+
+
+def _demand_keys(original: list[Any], key: str, type: Shape | None) -> None:
+    """Raises ``PatchError`` if a stored element lacks its key. One that Go writes even when empty is never missing."""
+    field = type.fields.get(key) if type is not None else None
+    if field is not None and field.flags & OMIT_EMPTY:
+        for item in original:
+            _key_of(item, key)
 
 
 def _merge_elements(original: list[Any], patch: list[Any], key: str, type: Shape | None) -> list[Any]:

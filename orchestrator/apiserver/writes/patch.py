@@ -214,7 +214,10 @@ def _apply(call: Call, old: Object | None, kinds: Catalog) -> Object:
         for key in SYSTEM_METADATA:
             merged["metadata"].pop(key, None)
     else:
-        _names_revision(call, metadata, old)  # As upstream, conflicts of managers are reported first.
+        # As upstream, conflicts of managers are reported first, and an empty resourceVersion replaces the stored one.
+        emptied = not _names_revision(call, metadata, old) and "resourceVersion" in metadata
+        if emptied and not rules_of(call.resource).unconditional_update:
+            raise unversioned(call)
         keep_server_metadata(merged, old)
         if metadata.get("uid"):  # A changed uid is left for the validation to refuse.
             merged["metadata"]["uid"] = metadata["uid"]

@@ -37,3 +37,31 @@ async def test_scaling_repeats_the_warnings_of_the_workload() -> None:
         assert len(created.warnings) == 1
         assert scaled.warnings == created.warnings
         assert not same.warnings
+
+
+@pytest.mark.parametrize("version", [None, "", "0"])
+async def test_an_apply_cannot_empty_the_revision_of_a_kind_that_requires_one(version: str | None) -> None:
+    metadata, options = {"name": "a", "resourceVersion": version}, Options(field_manager="me")
+    kinds = (("leases", "coordination.k8s.io/v1", "Lease", 422), ("configmaps", "v1", "ConfigMap", 200))
+    async with desk() as api:
+        for resource, api_version, kind, code in kinds:
+            await api.create(resource, {"metadata": {"name": "a"}})
+            body = {"apiVersion": api_version, "kind": kind, "metadata": metadata}
+            assert (await api.patch(resource, "a", body, PatchType.APPLY, options=options)).code == code
+
+
+async def test_a_strategic_patch_cannot_merge_into_a_list_with_an_item_without_its_key() -> None:
+    async with desk() as api:
+        await api.create("serviceaccounts", {"metadata": {"name": "a"}, "secrets": [{}]})
+        refused = await api.patch("serviceaccounts", "a", {"secrets": [{"name": "b"}]}, PatchType.STRATEGIC)
+        assert body_of(refused)["message"] == "map: map[] does not contain declared merge key: name"
+        for change in ({"automountServiceAccountToken": True}, {"secrets": [{"$patch": "replace"}, {"name": "b"}]}):
+            assert (await api.patch("serviceaccounts", "a", change, PatchType.STRATEGIC)).code == 200
+
+
+async def test_an_object_with_an_item_without_its_key_stays_open_to_apply() -> None:
+    body = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "a", "labels": {"a": "b"}}}
+    async with desk() as api:
+        await api.create("serviceaccounts", {"metadata": {"name": "a"}, "secrets": [{}]})
+        answer = await api.patch("serviceaccounts", "a", body, PatchType.APPLY, options=Options(field_manager="me"))
+        assert answer.code == 200
