@@ -170,7 +170,18 @@ def differing(server: Server, recorded: Iterable[Recorded]) -> Iterator[tuple[Ca
         wanted, found = (comparable(without_suffix(case, each)) for each in (expected(answer), server.send(case)))
         if _is_cached(case):
             wanted, found = _without_items(wanted), _without_items(found)
-        yield case, list(differences(wanted, found))
+        remark = " (untracked upstream)" if _is_untracked(answer.get("body")) else ""
+        yield case, [line + remark for line in differences(wanted, found)]
+
+
+def _is_untracked(body: Any) -> bool:
+    """Whether kube-apiserver has stored an object in which it cannot note managers, as known.txt says."""
+    match body:
+        case {"kind": "ServiceAccount", "secrets": list(secrets)}:
+            return any("name" not in each for each in secrets)
+        case {"kind": "Gadget", "spec": {"when": list()}}:
+            return True
+    return False
 
 
 def _is_cached(case: Case) -> bool:
