@@ -55,14 +55,15 @@ def typed_body(kinds: Catalog, call: Call, kind: tuple[str, str, str]) -> Object
         body = {}
     if not isinstance(body, dict):
         raise errors.bad_request(f"expected an object of kind {name}, found none")
-    check_kind(kinds, f"{group}/{version}" if group else version, name, body)
+    api_version = f"{group}/{version}" if group else version
+    check_kind(kinds, api_version, name, body)
     result = check(body, kinds.type(*kind))
     title = f"{name} in version {quote(version)} cannot be handled as a {name}"
     if result.errors:
         raise errors.bad_request(f"{title}: {result.errors[0]}")
     report_unknown(call, strict_errors(call, result.unknown), title)
     obj: Object = result.obj
-    return obj
+    return obj | {"apiVersion": api_version, "kind": name}  # A client may leave them out, but webhooks need them.
 
 
 def check_kind(kinds: Catalog, api_version: str, kind: str, body: Object) -> None:

@@ -2,8 +2,8 @@
 
 Several clients send them at the same time, and no answer may be an internal error of the server. Meanwhile another
 client reads the same object repeatedly. Its 99th percentile latency and the memory of the process are printed after
-each tenth of the requests. The memory grows until the caches are full and the history is ten minutes long, and must not
-grow afterwards.
+each tenth of the requests. The memory grows until the caches are full and the history is ten minutes long. Afterwards
+only the index of the log grows, until its next snapshot.
 """
 
 from __future__ import annotations

@@ -12,7 +12,7 @@ from orchestrator.api.custom.catalog import Catalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.matching.constraints import Constraints, Coverage
-from orchestrator.apiserver.admission.matching.rules import equivalents_of
+from orchestrator.apiserver.admission.matching.rules import REVIEWS, equivalents_of
 from orchestrator.apiserver.mirror import Mirror
 
 GROUP = "admissionregistration.k8s.io"
@@ -21,12 +21,7 @@ EXEMPT = {
     (GROUP, "mutatingadmissionpolicybindings"),
     (GROUP, "validatingadmissionpolicies"),
     (GROUP, "validatingadmissionpolicybindings"),
-    ("authentication.k8s.io", "selfsubjectreviews"),
-    ("authentication.k8s.io", "tokenreviews"),
-    ("authorization.k8s.io", "localsubjectaccessreviews"),
-    ("authorization.k8s.io", "selfsubjectaccessreviews"),
-    ("authorization.k8s.io", "selfsubjectrulesreviews"),
-    ("authorization.k8s.io", "subjectaccessreviews"),
+    *REVIEWS,
 }
 """Resources that no policy covers: otherwise a wrong policy could prevent its own removal."""
 

@@ -17,7 +17,7 @@ from orchestrator.api.custom.catalog import Catalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector
-from orchestrator.apiserver.admission.matching.rules import Rule, covered, equivalents_of
+from orchestrator.apiserver.admission.matching.rules import REVIEWS, Rule, covered, equivalents_of
 from orchestrator.apiserver.admission.matching.selectors import selector_of
 from orchestrator.apiserver.keys import split_key
 from orchestrator.apiserver.mirror import Mirror
@@ -119,6 +119,8 @@ class Configurations:
         webhooks = self._webhooks[plural]
         if not webhooks or resource.group == GROUP:
             return ()  # a webhook that could refuse changes of configurations could lock everybody out
+        if (resource.group, resource.plural) in REVIEWS:
+            return ()
         if self._generation != self._kinds.generation:
             self._covering.clear()
             self._generation = self._kinds.generation

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from actors import System
 from orchestrator.apiserver.certs import Pair, make_ca
@@ -447,3 +448,37 @@ async def test_equal_pods_are_worked_out_once_unless_a_webhook_sees_them(
     made = [body_of(await api.create("pods", picked)) for _ in range(4)]
     assert not any(found)
     assert len({each["metadata"]["labels"]["uid"] for each in made}) == 4
+
+
+EVERYTHING = [rule("*/*", "*", group="*", version="*")]
+
+
+@pytest.mark.parametrize("kind", ["Mutating", "Validating"])
+async def test_no_webhook_sees_reviews(api: Desk, served: Program, kind: str) -> None:
+    await configure(api, kind, "all", webhook("all", served.config("all"), rules=EVERYTHING))
+    access = {"resourceAttributes": {"verb": "get", "resource": "pods", "namespace": "default"}}
+    for group, resource, namespace, spec in (
+        ("authentication", "tokenreviews", "", {"token": "secret"}),
+        ("authentication", "selfsubjectreviews", "", None),
+        ("authorization", "subjectaccessreviews", "", {"user": "ann", **access}),
+        ("authorization", "localsubjectaccessreviews", "default", {"user": "ann", **access}),
+        ("authorization", "selfsubjectaccessreviews", "", access),
+        ("authorization", "selfsubjectrulesreviews", "", {"namespace": "default"}),
+    ):
+        target = Target(f"{group}.k8s.io", "v1", resource, namespace, "", "")
+        asked = replace(request(Verb.CREATE, resource, body={"spec": spec} if spec else {}), target=target)
+        assert (await api.ask(asked)).code == 201, resource
+    assert served.asked == {}
+
+
+async def test_objects_reach_a_webhook_with_their_kind_if_the_client_has_left_it_out(
+    api: Desk, served: Program
+) -> None:
+    await configure(api, "Mutating", "all", webhook("all", served.config("all"), rules=EVERYTHING))
+    name = {"metadata": {"name": "p"}}
+    await api.create("pods", name | {"spec": pod("p")["spec"]})
+    await api.update("pods", name | {"spec": pod("p")["spec"], "status": {"phase": "Pending"}}, "status")
+    for subresource, body in (("binding", name | {"target": {"name": "n"}}), ("eviction", name)):
+        assert (await api.ask(request(Verb.CREATE, "pods", "p", subresource=subresource, body=body))).code == 201
+    seen = [(one["object"]["apiVersion"], one["object"]["kind"]) for one in served.asked["all"] if one["object"]]
+    assert seen == [("v1", "Pod"), ("v1", "Pod"), ("v1", "Binding"), ("policy/v1", "Eviction")]
