@@ -9,8 +9,24 @@ from contextlib import suppress
 from aiohttp import web
 
 
+class Server(web.Server):
+    """A server that can refuse connections which it accepted before its stop, but whose TLS handshake ends later."""
+
+    stopping = False
+
+    def connection_made(self, handler: web.RequestHandler, transport: asyncio.Transport) -> None:
+        super().connection_made(handler, transport)
+        if self.stopping:
+            transport.abort()
+
+
 def transports_of(server: web.Server | None) -> list[asyncio.Transport]:
-    """The transports of the open connections. Call it before the server stops, because aiohttp then forgets them."""
+    """The transports of the open connections; a ``Server`` takes no others from now on.
+
+    Call it before the server stops, because aiohttp then forgets them.
+    """
+    if isinstance(server, Server):
+        server.stopping = True
     connections = server.connections if server is not None else ()
     return [handler.transport for handler in connections if handler.transport is not None]
 

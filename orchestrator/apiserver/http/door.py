@@ -37,7 +37,7 @@ from orchestrator.apiserver.door_messages import (
 from orchestrator.apiserver.http.answers import FLOW_HEADERS, View, answer, document_answer, status_answer
 from orchestrator.apiserver.http.binary import has_protobuf
 from orchestrator.apiserver.http.bodies import MAX_BODY_BYTES, Body, encode_body, encode_patch, patch_type
-from orchestrator.apiserver.http.closing import abort_silent, transports_of
+from orchestrator.apiserver.http.closing import Server, abort_silent, transports_of
 from orchestrator.apiserver.http.cluster import is_cluster, serve_cluster
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS, timeout_seconds
 from orchestrator.apiserver.http.definitions import Definitions
@@ -132,9 +132,7 @@ class HttpDoor(Actor):
         self._definitions = Definitions(self.context, self._api)
         self._streams = self._definitions.streams
         # Cancels the handler when its client disconnects. Otherwise an abandoned watch would run until its timeout.
-        self._server = web.Server(
-            self._handle, access_log=None, handler_cancellation=True, max_line_size=MAX_LINE_BYTES
-        )
+        self._server = Server(self._handle, access_log=None, handler_cancellation=True, max_line_size=MAX_LINE_BYTES)
         self._runner = web.ServerRunner(self._server, handle_signals=False, shutdown_timeout=STOP_SECONDS)
         await self._runner.setup()
         await self._site().start()

@@ -16,7 +16,7 @@ from aiohttp import web
 from actors import Actor, Exit, Ref, Tell
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.door_messages import Backend
-from orchestrator.apiserver.http.closing import abort_silent, transports_of
+from orchestrator.apiserver.http.closing import Server, abort_silent, transports_of
 from orchestrator.apiserver.kubelets.access import refusal
 from orchestrator.apiserver.kubelets.paths import serve_kubelet
 from orchestrator.client.client import Client
@@ -70,7 +70,7 @@ class KubeletPort(Actor):
 
     async def _open(self) -> None:
         tls = await self.context.blocking(self._make_tls)
-        server = web.Server(
+        server = Server(
             ignoring_departures(self._handle),
             access_log=None,
             handler_cancellation=True,
