@@ -20,8 +20,8 @@ class Server(web.Server):
             transport.abort()
 
 
-def transports_of(server: web.Server | None) -> list[asyncio.Transport]:
-    """The transports of the open connections; a ``Server`` takes no others from now on.
+def stop_accepting(server: web.Server | None) -> list[asyncio.Transport]:
+    """Make a ``Server`` abort further connections. Returns the transports of those that are open.
 
     Call it before the server stops, because aiohttp then forgets them.
     """

@@ -37,7 +37,7 @@ from orchestrator.apiserver.door_messages import (
 from orchestrator.apiserver.http.answers import FLOW_HEADERS, View, answer, document_answer, status_answer
 from orchestrator.apiserver.http.binary import has_protobuf
 from orchestrator.apiserver.http.bodies import MAX_BODY_BYTES, Body, encode_body, encode_patch, patch_type
-from orchestrator.apiserver.http.closing import Server, abort_silent, transports_of
+from orchestrator.apiserver.http.closing import Server, abort_silent, stop_accepting
 from orchestrator.apiserver.http.cluster import is_cluster, serve_cluster
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS, timeout_seconds
 from orchestrator.apiserver.http.definitions import Definitions
@@ -146,7 +146,7 @@ class HttpDoor(Actor):
         return web.TCPSite(self._runner, host, self._port, ssl_context=self._tls)
 
     async def stop(self, exit: Exit) -> None:
-        transports = transports_of(self._server)
+        transports = stop_accepting(self._server)
         await self._streams.end()
         await self._runner.cleanup()
         abort_silent(transports)

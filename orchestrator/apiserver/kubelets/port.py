@@ -16,7 +16,7 @@ from aiohttp import web
 from actors import Actor, Exit, Ref, Tell
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.door_messages import Backend
-from orchestrator.apiserver.http.closing import Server, abort_silent, transports_of
+from orchestrator.apiserver.http.closing import Server, abort_silent, stop_accepting
 from orchestrator.apiserver.kubelets.access import refusal
 from orchestrator.apiserver.kubelets.paths import serve_kubelet
 from orchestrator.client.client import Client
@@ -83,7 +83,7 @@ class KubeletPort(Actor):
     async def stop(self, exit: Exit) -> None:
         asyncio.get_running_loop().remove_reader(self._listener)
         if self._runner is not None:
-            transports = transports_of(self._runner.server)
+            transports = stop_accepting(self._runner.server)
             await self._runner.cleanup()
             abort_silent(transports)
 
