@@ -5,7 +5,7 @@ BIN := $(VENV)/bin
 RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
 
-.PHONY: up down install test test-pythons test-compiled wheels test-slow test-examples test-clients test-envtest test-kr8s test-kubespawner test-starts test-e2e test-cri test-csi test-operators test-postgres test-week test-tools test-charts conformance conformance-gateway check format explore-actors simulate-actors kill-machines explore-cluster simulate-cluster simulate simulate-long mutants mutant lock ui schema cri oracle oracle-compare oracle-endurance clean help
+.PHONY: up down install test test-pythons wheels test-slow test-examples test-clients test-envtest test-kr8s test-kubespawner test-starts test-e2e test-cri test-csi test-operators test-postgres test-week test-tools test-charts conformance conformance-gateway check format explore-actors simulate-actors kill-machines explore-cluster simulate-cluster simulate simulate-long mutants mutant lock ui schema cri oracle oracle-compare oracle-endurance clean help
 
 help: ## list the targets
 	@grep -hE '^[a-z%-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 18
@@ -126,10 +126,7 @@ prove-day: $(DEV) ## simulate a day of 100 CronJobs, 20 autoscaled Deployments a
 test-pythons: $(DEV) ## test the actor library on every installed Python version
 	@$(BIN)/python tools/test_pythons.py
 
-test-compiled: $(DEV) ## test the actor library with its compiled part; needs a C compiler
-	@$(BIN)/python tools/compiled.py pytest -q -m "not e2e and not prove" -p no:cacheprovider tests/actors
-
-wheels: install ## build wheels of podium and podium-actors into dist/, with the compiled part of the actor library
+wheels: install ## build wheels of podium and podium-actors into dist/
 	@$(BIN)/python -m pip wheel --quiet --no-deps --wheel-dir dist . ./actors
 
 explore-actors: $(DEV) ## test the actor library with 10,000 seeded schedules

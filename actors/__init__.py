@@ -8,8 +8,7 @@ The library is independent of ``orchestrator``, which is built on it. The number
 - Message delivery: ``codec`` (frames), ``call`` and ``trace`` (their header), ``accepted`` (the message types of an
   actor), ``mailbox`` (bounds and overflow policies), ``runtime`` (the services that actors share), ``cell`` (the
   runtime state of one actor), ``worker`` (the tasks that run handlers), ``parked`` (how idle workers wait), ``current``
-  (the running actor), ``asks`` (pending replies), ``dead_letters``, ``heap`` (keeps freed memory), ``compiled`` (uses
-  the functions of ``native.c``).
+  (the running actor), ``asks`` (pending replies), ``dead_letters``, ``heap`` (keeps freed memory).
 - Life cycle: ``supervision`` (child specs and strategies as data), ``overseer`` (creates instances), ``lifecycle``
   (starts and stops them), ``keeper`` (restarts them), ``keyed`` (an actor for each key), ``exit`` (why they ended),
   ``links``, ``owned`` (their tasks), ``abandon`` (work that nobody waits for), ``timer``, ``clock``, ``drain``
@@ -33,7 +32,7 @@ Two groups of modules import each other, partly for types only. ``tests/actors/t
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-import actors.compiled  # noqa: F401 - replaces methods if the extension module is there
+import actors.compiled  # noqa: F401 - ``actors.compiled.IN_USE`` is released API
 from actors.actor import Actor
 from actors.blocking import BlockingPool, Run
 from actors.clock import Clock, Handle, LoopClock

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable
-from operator import attrgetter
 from typing import Any
 
 import msgpack
@@ -79,13 +78,10 @@ class Header(msgspec.Struct, frozen=True):
 class Codec:
     """Encodes and decodes the frames of one system. ``bind`` creates a ref from a decoded path and node."""
 
-    encoder: Callable[[msgspec.msgpack.Encoder], Callable[[Any], bytes]] = attrgetter("encode")
-    """Returns the function that encodes bodies."""
-
     def __init__(self, bind: Callable[[str, str], Address]) -> None:
         self._bind = bind
         self._pack = msgpack.Packer().pack
-        self.encode_raw = self.encoder(msgspec.msgpack.Encoder(enc_hook=_encode_hook))
+        self.encode_raw = msgspec.msgpack.Encoder(enc_hook=_encode_hook).encode
         self._decoders: dict[type[Message], Callable[[bytes], Any]] = {}
         self.replies: dict[type[Message], Callable[[bytes], Any]] = {}
         self._types: dict[type[Message], Route] = {}

@@ -59,8 +59,6 @@ def add_counts(totals: dict[str, list[Any]], cell: Cell) -> None:
 class Runtime(ABC):
     """The part of a ``System`` that the library's other modules use."""
 
-    __slots__ = ("__dict__", "__weakref__", "asks", "encode", "envelopes", "spans", "thread")
-    """The attributes needed for every message are slots, so that ``native.c`` reads them without a dict lookup."""
     workers: Scheduler
 
     def __init__(self, name: str, seed: int | None, tap: Tap | None) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from threading import get_ident
 from typing import TYPE_CHECKING, Any
 
@@ -17,7 +17,7 @@ from actors import current
 from actors.asks import OK
 from actors.call import PLAIN, read_call
 from actors.cell import RUNNING, Cell
-from actors.codec import Frame, Routes
+from actors.codec import Frame
 from actors.errors import UNHANDLED, MailboxFull, Refused
 from actors.exit import CANCELLED, CRASHED, KILLED, Exit, describe
 from actors.log import log
@@ -210,7 +210,7 @@ class Workers:
         idle_since = cell.last_active
         before = cell.handled
         try:
-            await self._handle_batch(cell, cell.routes, BATCH)
+            await self._handle_batch(cell)
         except BaseException as error:
             if cell.worker is task:
                 self._uncancel(cell, task)
@@ -235,20 +235,21 @@ class Workers:
             cell.cancelled = False
             task.uncancel()
 
-    async def _handle_batch(self, cell: Cell, routes: Routes, count: int) -> bool:
-        """Let ``cell`` handle up to ``count`` messages. Returns False if there was none left for it to handle."""
+    async def _handle_batch(self, cell: Cell) -> None:
+        """Let ``cell`` handle up to ``BATCH`` messages."""
         codec = self._system.codec
+        routes = cell.routes
         box = cell.box
         known: bytes | None = None  # the last envelope, which the next message often has as well
-        for _ in range(count):
+        for _ in range(BATCH):
             if cell.interrupted and not await self._attend(cell):
-                return False
+                return
             if box.urgent:
                 frame = box.urgent.popleft()
             elif box.normal:
                 frame = box.normal.popleft()
             else:
-                return False
+                return
             cell.frame = frame
             envelope, call, body = frame
             if envelope is not known:
@@ -259,7 +260,7 @@ class Workers:
             except Exception as error:
                 if routes is not cell.routes:  # ``become`` has replaced the handler: begin another batch.
                     box.put_back([frame])
-                    return False
+                    return
                 self._system.undecodable(cell, frame, route, error)
                 continue
             cell.handled += 1
@@ -276,23 +277,17 @@ class Workers:
                         await wait_for_room(cell, result, frame)
             except (Refused, MailboxFull) as refusal:
                 self._refused(cell, frame, 0, refusal)
-        return True
 
-    async def _handle_call(
-        self, cell: Cell, call: bytes, frame: Frame, message: Any, begun: Awaitable[Any] | None = None
-    ) -> None:
-        """Handle a message that has a trace or expects a reply. If ``begun`` is given, await that started handler."""
+    async def _handle_call(self, cell: Cell, call: bytes, frame: Frame, message: Any) -> None:
+        """Handle a message that has a trace or expects a reply."""
         system = self._system
         correlation, deadline, trace = read_call(call)
-        if begun is None:
-            if correlation and (correlation not in system.asks.waiting or deadline <= self._monotonic()):
-                system.dead_letters.publish(cell.path, frame, "expired")
-                return
-            cell.trace = trace
+        if correlation and (correlation not in system.asks.waiting or deadline <= self._monotonic()):
+            system.dead_letters.publish(cell.path, frame, "expired")
+            return
+        cell.trace = trace
         try:
-            if begun is not None:
-                result = await begun
-            elif trace is None or system.spans is None:
+            if trace is None or system.spans is None:
                 result = await cell.receive(message)
             else:
                 with system.spans.handling(cell.path, type_name(type(message)), trace) as cell.trace:

@@ -5,11 +5,9 @@ from __future__ import annotations
 import shutil
 import subprocess
 import sys
-from functools import cache
 from pathlib import Path
 
 from bench.actors.libraries import PEERS, Library
-from tools.compiled import FOLDER, prepare
 
 ROOT = Path(__file__).parents[2]
 CACHE = ROOT / ".cache" / "bench-actors"
@@ -27,16 +25,7 @@ def command(library: Library, runs: int, cases: list[str]) -> list[str]:
         return _erlang(library, runs, cases)
     python = sys.executable if not library.package else str(_environment(library))
     arguments = ["--runs", str(runs), "--cases", ",".join(cases), "--loop", library.loop]
-    peers = _compiled() / PEERS.relative_to(ROOT) if library.compiled else PEERS
-    return [python, str(peers / library.script), *arguments]
-
-
-@cache
-def _compiled() -> Path:
-    """A copy of the repository with the compiled part of the actor library."""
-    if not prepare(FOLDER):
-        raise Unavailable("needs a C compiler and Python's header files")
-    return FOLDER
+    return [python, str(PEERS / library.script), *arguments]
 
 
 def _environment(library: Library) -> Path:

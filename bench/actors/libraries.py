@@ -26,15 +26,11 @@ class Library:
     python: tuple[int, int] = (3, 11)
     """The oldest version that it supports."""
     remark: str = ""
-    compiled: bool = False
-    """Podium with the compiled part of the library, which the checkout does not have."""
 
 
 LIBRARIES = (
     Library("podium", "with_podium.py", remark="msgpack mailboxes, bounds, supervision"),
     Library("podium, uvloop", "with_podium.py", loop="uvloop", remark="msgpack mailboxes, bounds, supervision"),
-    Library("podium, compiled", "with_podium.py", remark="the same, with its compiled part", compiled=True),
-    Library("podium, compiled, uvloop", "with_podium.py", loop="uvloop", remark="as above", compiled=True),
     Library("async-pykka", "with_async_pykka.py", "async-pykka", python=(3, 12), remark="by reference, no supervision"),
     Library(
         "everything-is-an-actor",
