@@ -31,7 +31,7 @@ from orchestrator.daemon.errors import ConfigError
 from orchestrator.kubelet.heartbeats import Heartbeats
 from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.node import KUBELET_PORT, NodeConfig, heartbeat_slots
-from orchestrator.kubelet.prober import SimulatedProber
+from orchestrator.kubelet.prober import Prober, SimulatedProber, SlowProber
 from orchestrator.kubelet.registrations import Registrations
 from orchestrator.kubelet.runtime.behaviour import Behaviours, read_rule
 from orchestrator.kubelet.runtime.cri.address import EXTRA, find_socket, is_installed
@@ -40,6 +40,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.network import LoopbackNetwork, PodNetwork
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.runtime.slow import SlowRuntime
 from orchestrator.kubelet.simulated_materials import SimulatedMaterials
 from orchestrator.kubelet.skewed_clock import SkewedClock
 from orchestrator.kubelet.volumes.removal import Remove, remove_plainly
@@ -100,6 +101,8 @@ class NodeFactory:
         """Tracks which simulated pods and nodes are controlled by KWOK Stages."""
         self.simulated: dict[str, SimulatedRuntime] = {}
         """The runtimes of simulated nodes, by node name."""
+        self.latency_seconds = 0.0
+        """The longest time that an operation of a simulated runtime takes. Set it before nodes are created."""
         self.runtime, self.note = _chosen(config)
         self.pod_network: PodNetwork = LoopbackNetwork()
         """The network of pods of the process runtime; ``prepare`` sets it before nodes are created."""
@@ -278,16 +281,23 @@ class NodeFactory:
 
     def _simulated(self, config: NodeConfig, client: Client, recorder: Recorder) -> Make:
         clock = self._clocks[config.name] = SkewedClock(self._clock)
-        runtime = self.simulated[config.name] = SimulatedRuntime(self._world, self._world.machine, clock)
+        runtime, prober = self._create_simulated_runtime(clock)
+        self.simulated[config.name] = runtime
         if runtime.range is not None:
             first, last = (self._world.ipv6_of(str(runtime.range[at])) for at in (0, -1))
             [second] = ipaddress.summarize_address_range(ipaddress.IPv6Address(first), ipaddress.IPv6Address(last))
             config = msgspec.structs.replace(config, pod_cidr=f"{runtime.range},{second}")
-        prober = SimulatedProber(runtime)
         materials = SimulatedMaterials(client, config, self._world.machine, clock)
         shared = (recorder, self._registrations, self._heartbeats)
         make = partial(YieldingKubelet, self.claims, client, config, runtime, prober, materials, *shared, clock)
         return partial(make, manifests=manifests_of(config)) if config.settings.static_pod_path else make
+
+    def _create_simulated_runtime(self, clock: Clock) -> tuple[SimulatedRuntime, Prober]:
+        if self.latency_seconds:
+            slow_runtime = SlowRuntime(self._world, clock, self.latency_seconds)
+            return slow_runtime, SlowProber(slow_runtime)
+        runtime = SimulatedRuntime(self._world, self._world.machine, clock)
+        return runtime, SimulatedProber(runtime)
 
     def is_configured(self, name: str) -> bool:
         """Whether the node is one of this machine's own. Any other node runs because its Node object was created."""

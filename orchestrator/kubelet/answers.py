@@ -65,7 +65,7 @@ class Answers(NamedTuple):
 
     async def _soon(self, usage: Coroutine[Any, Any, Any]) -> Any:
         """Await ``usage``, in a background task if runtime calls take time, so that heartbeats are not delayed."""
-        return self.context.later(usage, "usage") if self.runtime.waits else await usage
+        return self.context.later(usage, "usage") if self.runtime.does_io else await usage
 
     def _own_uid(self, uid: str) -> str:
         return uid if self.mirrors is None else self.mirrors.own_uid(uid)

@@ -68,9 +68,9 @@ class Driver:
             return False
         if record.plan_at is not None and record.plan_at <= now:
             return False
-        if not self._runtime.waits:
+        if not self._runtime.does_io:
             wake_at = await self._probes.recheck(record, now)
-        elif self._probes.waits and not any(map(has_exec_probes, record.probed)):
+        elif self._probes.does_io and not any(map(has_exec_probes, record.probed)):
             _, wake_at = await self._probes.run(record, now)
         else:  # An exec probe would fail if the runtime were down, so the pod's state is read from the runtime first.
             return False
@@ -94,7 +94,7 @@ class Driver:
             return True
         if plan.actions:
             await self._executor.run(record, plan.actions)
-            if self._runtime.waits:
+            if self._runtime.does_io:
                 self._writer.mark(record)
                 self._writer.flush_soon()
             return True

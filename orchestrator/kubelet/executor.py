@@ -96,9 +96,9 @@ class Executor:
     async def run(self, record: Record, actions: tuple[Action, ...]) -> None:
         """Execute the actions in order. The first failure is recorded and ends the run, as does a deletion of the pod
         before its start."""
-        waits = self._runtime.waits
+        does_io = self._runtime.does_io
         for step in actions:
-            if waits and type(step) in STARTS and self._is_unwanted(record):
+            if does_io and type(step) in STARTS and self._is_unwanted(record):
                 return
             try:
                 await STEPS[type(step)](self, record, step)
@@ -175,7 +175,7 @@ class Executor:
             whole = resize.allocated.get(WHOLE)
         config = await self._materials.sandbox(pod, obj, attempt=step.attempt)
         async with self._sandboxes, self._runtime.starts or UNBOUNDED:
-            if self._runtime.waits and self._is_unwanted(record):
+            if self._runtime.does_io and self._is_unwanted(record):
                 return
             sandbox = await self._runtime.create_sandbox(config)
         record.observed.sandbox = sandbox
@@ -225,7 +225,7 @@ class Executor:
             pod, obj, step.name, attempt=step.attempt, image_id=image_id, sandbox=observed.sandbox
         )
         async with self._runtime.starts or UNBOUNDED:
-            if self._runtime.waits and self._is_unwanted(record):
+            if self._runtime.does_io and self._is_unwanted(record):
                 return
             container_id = await self._runtime.create_container(record.uid, config)
             self._report.normal(record, "Created", f"Container created: {step.name}", step.name)
@@ -339,7 +339,7 @@ class Executor:
         stopping = memory.stopping = replace(memory.stopping, asked=True)
         began = self._clock.monotonic()
         await self._runtime.stop_container(container_id)
-        if self._runtime.waits:
+        if self._runtime.does_io:
             memory.stopping = replace(stopping, late=self._clock.monotonic() - began)
 
     async def _kill(self, memory: Memory, container_id: str) -> None:
@@ -365,7 +365,9 @@ class Executor:
             await self._runtime.remove_container(container_id)
 
     async def _remove_pod(self, record: Record, step: action.RemovePod) -> None:
-        if not record.observed.gone and (self._runtime.waits or self._report.is_detailed or _needs_last_status(record)):
+        if not record.observed.gone and (
+            self._runtime.does_io or self._report.is_detailed or _needs_last_status(record)
+        ):
             record.final = encode_part(pod_status(record.pod(), record.observed, self._host, self._clock.time()))
         await self._runtime.remove_pod(record.uid)
         await self._materials.forget(record.uid)

@@ -1,9 +1,9 @@
 """The kubelet's actor, which keeps the pods of one node as their objects specify.
 
 It holds a ``Record`` for each pod and can rebuild all of them from the API server and the runtime: after a restart it
-lists the pods, adopts running containers and removes orphans. ``Driver`` brings each pod to its specified state, within
-the actor's handler if the runtime never waits, otherwise in a task that lives while the pod needs work. Statuses are
-written in batches.
+lists the pods, adopts running containers and removes orphans. ``Driver`` brings each pod to its specified state, in a
+task that lives while the pod needs work, or within the actor's handler if the runtime does no I/O. The seeded
+simulation runs both ways. Statuses are written in batches.
 """
 
 from __future__ import annotations
@@ -284,7 +284,7 @@ class Kubelet(Reflector):
         If so, the message handler does not await them, because containers must be restarted and probed while the API
         server is unreachable.
         """
-        return self._runtime.waits and self._client.transport.may_fall_silent
+        return self._runtime.does_io and self._client.transport.may_fall_silent
 
     async def _register(self) -> None:
         try:
@@ -325,7 +325,7 @@ class Kubelet(Reflector):
             raise ClockSetBack(f"the clock was set back by {before - self._wall_offset:.0f} s")
 
     async def _beat(self) -> None:
-        if self._runtime.waits:  # Simulated machines may have a wrong clock on purpose.
+        if self._runtime.does_io:  # Simulated machines may have a wrong clock on purpose.
             self._check_clock()
         if not self._is_remote():
             await self._after_beat(regained=await self._node.heartbeat())
@@ -478,7 +478,7 @@ class Kubelet(Reflector):
             verdict = REJECTED if self._shutdown else rejection(record, self._node.pressure)
         if verdict is not None:
             self._end(record, verdict)
-        elif not record.static and is_unchecked(pod, bound_here=self._runtime.waits):
+        elif not record.static and is_unchecked(pod, bound_here=self._runtime.does_io):
             self._unchecked.append(record)
         record.observed.stop_by = self._stop_by
         self._records[record.uid] = record
@@ -546,7 +546,7 @@ class Kubelet(Reflector):
             for record, misfit in await workers.placement.check(new, self._records):
                 self._end(record, misfit)
         for record in records:
-            if not self._runtime.waits:
+            if not self._runtime.does_io:
                 await workers.driver.drive(record)
                 workers.wakes.note(record)
             elif record.working:

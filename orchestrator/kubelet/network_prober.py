@@ -27,7 +27,7 @@ class NetworkProber:
     """One per node. ``host`` is the address of pods that use the node's network."""
 
     def __init__(self, runtime: Commands, host: str) -> None:
-        self.waits = True
+        self.does_io = True
         self._runtime = runtime
         self._host = host
         self._slots = asyncio.Semaphore(MAX_PROBES)

@@ -9,6 +9,7 @@ import msgspec
 from orchestrator.kubelet.pod import Container, Probe
 from orchestrator.kubelet.probe import Kind, port_of
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from orchestrator.kubelet.runtime.slow import SlowRuntime
 
 
 class Answer(msgspec.Struct, frozen=True):
@@ -23,7 +24,7 @@ class Answer(msgspec.Struct, frozen=True):
 
 
 class Prober(Protocol):
-    waits: bool
+    does_io: bool
     """Whether a probe may take time. If not, it runs within the kubelet's handler."""
 
     async def ask(self, container: Container, kind: Kind, probe: Probe, *, container_id: str, ip: str) -> Answer:
@@ -33,10 +34,10 @@ class Prober(Protocol):
 class SimulatedProber:
     """Takes the result from the behaviour of the simulated container, for every kind of probe."""
 
-    __slots__ = ("_runtime", "waits")
+    __slots__ = ("_runtime", "does_io")
 
     def __init__(self, runtime: SimulatedRuntime) -> None:
-        self.waits = False
+        self.does_io = False
         self._runtime = runtime
 
     async def ask(self, container: Container, kind: Kind, probe: Probe, *, container_id: str, ip: str) -> Answer:
@@ -51,3 +52,18 @@ class SimulatedProber:
         if not healthy:
             return Answer(False, "the simulated container says no")
         return Answer(True, until=self._runtime.holds(container_id, readiness=kind is not Kind.LIVENESS))
+
+
+class SlowProber:
+    """The prober of a ``SlowRuntime``. Its probes take time, so the kubelet runs each in a task."""
+
+    __slots__ = ("_prober", "_runtime", "does_io")
+
+    def __init__(self, runtime: SlowRuntime) -> None:
+        self.does_io = True
+        self._runtime = runtime
+        self._prober = SimulatedProber(runtime)
+
+    async def ask(self, container: Container, kind: Kind, probe: Probe, *, container_id: str, ip: str) -> Answer:
+        async with self._runtime.round_trip():
+            return await self._prober.ask(container, kind, probe, container_id=container_id, ip=ip)

@@ -31,9 +31,9 @@ class Probes:
         """The probes under way, by container id and kind."""
 
     @property
-    def waits(self) -> bool:
+    def does_io(self) -> bool:
         """Whether probes take time, and so run in the background."""
-        return self._prober.waits
+        return self._prober.does_io
 
     async def run(self, record: Record, now: float) -> tuple[bool, float | None]:
         """Run the due probes. Returns whether the state of a container changed, and the time of the next probe.
@@ -95,10 +95,10 @@ class Probes:
 
     async def _ask_due(self, record: Record, container: Container, seen: Seen, memory: Memory, now: float) -> bool:
         assert memory.probing is not None
-        due = probe.due(container, memory.probing, now, doubted=not self._prober.waits)
+        due = probe.due(container, memory.probing, now, doubted=not self._prober.does_io)
         if not due:
             return False
-        if self._prober.waits:
+        if self._prober.does_io:
             memory.probing = probe.running_now(memory.probing, due, now)
             for one in due:
                 if (seen.id, one.kind) not in self._asking:

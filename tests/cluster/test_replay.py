@@ -12,8 +12,8 @@ import pytest
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
-SEEDS = (1, 8)
-"""Small clusters with kills, a cut link, lost power and lost requests."""
+SEEDS = (1, 8, 16)
+"""Small clusters with kills, a cut link, lost power and lost requests. The runtimes of the last are slow."""
 NEEDED = "import aiohttp, aiosqlite, anyio, cryptography, msgspec, numpy, orjson, yaml"
 
 

@@ -39,7 +39,7 @@ class SlowRuntime(SimulatedRuntime):
 
     def __init__(self, world: SimulatedWorld) -> None:
         super().__init__(world)
-        self.waits = True
+        self.does_io = True
         self.starts = asyncio.Semaphore(1)
         self.problem = ""
         self.created: list[str] = []
@@ -108,7 +108,7 @@ class Node:
 
 
 class SlowProber:
-    waits = True
+    does_io = True
     seconds = 0.1
     healthy = True
     asked = 0

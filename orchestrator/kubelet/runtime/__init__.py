@@ -2,5 +2,6 @@
 
 In reading order: ``runtime`` (the interface), ``errors``, ``exec``, and the implementations: ``simulated`` with
 ``behaviour``, ``stage`` and ``answering`` (no real programs), ``process/`` (processes of this machine), ``docker/`` (a
-Docker engine), ``cri/`` (containerd and CRI-O). All of them pass ``tests/kubelet/runtime_conformance.py``.
+Docker engine), ``cri/`` (containerd and CRI-O). All of them pass ``tests/kubelet/runtime_conformance.py``. ``slow``
+adds latency to the simulated runtime.
 """

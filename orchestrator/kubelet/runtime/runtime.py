@@ -348,7 +348,7 @@ class Runtime(Protocol):
     """The runtime of one node. Methods may raise ``RuntimeFailure``. Stopping or removing twice is not an error."""
 
     name: str
-    waits: bool
+    does_io: bool
     """Whether operations may take time. If not, the kubelet calls them in its handler, without a task for each pod."""
     starts: asyncio.Semaphore | None
     """Limits how many sandboxes and containers start at once; None means no limit."""

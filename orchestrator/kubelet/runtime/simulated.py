@@ -84,9 +84,9 @@ class SimulatedRuntime:
         "_turn",
         "_used",
         "_world",
+        "does_io",
         "name",
         "range",
-        "waits",
     )
 
     support = Support(served=("",))
@@ -95,7 +95,7 @@ class SimulatedRuntime:
     def __init__(self, world: SimulatedWorld, machine: Machine = DEFAULT_MACHINE, clock: Clock | None = None) -> None:
         self._clock = clock or world.clock
         self.name = "simulated"
-        self.waits = False
+        self.does_io = False
         self._world = world
         self._machine = machine
         self._pods: dict[str, RuntimePod] = {}

@@ -72,7 +72,7 @@ class StaticPods:
 
         Simulated nodes read without a thread, so that virtual time works.
         """
-        found = await asyncio.to_thread(manifests.read) if runtime.waits else manifests.read()
+        found = await asyncio.to_thread(manifests.read) if runtime.does_io else manifests.read()
         for problem in sorted(found.problems - self._problems):
             log.warning("a manifest of a static pod is ignored", reason=problem)
             self._warn("InvalidStaticPod", problem)

@@ -27,6 +27,16 @@ SEEDS = 8
 """The multiplier that combines a scenario's seed, a member's number and its start count into one seed."""
 
 
+class MemberCluster(Cluster):
+    """One control plane with its nodes, whose runtimes take up to ``latency_seconds`` for an operation."""
+
+    latency_seconds = 0.0
+
+    async def _start(self) -> None:
+        self.node_factory.latency_seconds = self.latency_seconds
+        await super()._start()
+
+
 class SwarmCluster:
     """The control planes of a scenario.
 
@@ -158,7 +168,9 @@ class SwarmCluster:
         self._starts[number] += 1
         seed = (self._scenario.seed * SEEDS + number) * SEEDS + start
         nodes = node_count(self._scenario.nodes, len(self._numbers), number)
-        member = Cluster(nodes, cpu=NODE_CPU, tap=self._tap, seat=self._seat(number), seed=seed if number else None)
+        seat = self._seat(number)
+        member = MemberCluster(nodes, cpu=NODE_CPU, tap=self._tap, seat=seat, seed=seed if number else None)
+        member.latency_seconds = self._scenario.latency_seconds
         await member.__aenter__()
         start_seconds = self._scenario.start_seconds
         member.behave(

@@ -139,7 +139,7 @@ def print_scenario(seed: int, say: Callable[[str], None] = print) -> None:
     scenario = draw(seed)
     say(
         f"seed {seed}: {scenario.members} control planes, {scenario.nodes} nodes, containers start in "
-        f"{scenario.start_seconds:g} s, tight quota: {scenario.tight}"
+        f"{scenario.start_seconds:g} s, runtime latency {scenario.latency_seconds:g} s, tight quota: {scenario.tight}"
     )
     for one in scenario.workloads:
         say(f"  {one!r}")

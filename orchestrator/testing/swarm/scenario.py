@@ -34,6 +34,8 @@ HEALS = 2
 """The weight of ``Heal`` among the drawn steps. Long scenarios never draw it."""
 MANY_SHARE = 0.2
 """The share of scenarios with three control planes, which cost several times as much."""
+SLOW_RUNTIME_SHARE = 0.4
+"""The share of scenarios whose runtimes take time, so that their kubelets run a task for each pod as on real nodes."""
 NODE_CPU = "8"
 """All workloads fit into the smallest cluster, so no pod is pending in the end."""
 TIGHT_PODS = 3
@@ -172,6 +174,8 @@ class Scenario(msgspec.Struct, frozen=True):
     """Whether the namespace ``crowded`` has a Deployment with a host port and more pods than there are nodes."""
     workloads: tuple[Workload, ...]
     steps: tuple[Step, ...]
+    latency_seconds: float = 0.0
+    """The longest time that an operation of a node's runtime takes. With 0, kubelets drive pods in their handler."""
 
 
 def draw(seed: int) -> Scenario:
@@ -195,7 +199,14 @@ def draw(seed: int) -> Scenario:
         crowded=source.random() < 0.4,
         workloads=workloads,
         steps=steps,
+        latency_seconds=_draw_latency(seed),
     )
+
+
+def _draw_latency(seed: int) -> float:
+    """Draw the latency of the runtimes from a random source of its own, which leaves the other draws unaffected."""
+    source = random.Random(f"swarm/latency/{seed}")
+    return source.choice((0.01, 0.1, 1.0)) if source.random() < SLOW_RUNTIME_SHARE else 0.0
 
 
 def node_names(nodes: int, members: int) -> Iterator[str]:

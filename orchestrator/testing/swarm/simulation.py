@@ -107,6 +107,7 @@ async def run_scenario(scenario: Scenario, *, tap: Tap | None = None) -> Result:
     if not counts["write late"]:
         violations += replicas_bounded(logs[0], max_lag(scenario))
     counts["control planes: 3"] += scenario.members > 1
+    counts["slow runtime"] += scenario.latency_seconds > 0
     return Result(scenario.seed, list(dict.fromkeys(violations))[:MAX_SHOWN], dict(counts), witnessed(logs[0]))
 
 

@@ -81,7 +81,7 @@ class CriRuntime:
     ) -> None:
         self.name = "cri"
         self.support = SUPPORT
-        self.waits = True
+        self.does_io = True
         self.problem = ""
         self.starts: asyncio.Semaphore | None = asyncio.Semaphore(MAX_STARTS)
         self._owner = owner

@@ -92,7 +92,7 @@ class DockerRuntime:
         self._mirrors, self._network = mirrors or {}, network
         self.name = "docker"
         self.support = SUPPORT
-        self.waits = True
+        self.does_io = True
         self.problem = ""
         self._engine = engine or Engine()
         self.starts: asyncio.Semaphore | None = self._engine.starts

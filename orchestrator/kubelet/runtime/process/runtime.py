@@ -100,7 +100,7 @@ class ProcessRuntime:
     def __init__(self, root: Path, images: Images, network: PodNetwork) -> None:
         self.name = "process"
         self.support = SUPPORT_WITHOUT_NETWORK if network.shared else SUPPORT
-        self.waits = True
+        self.does_io = True
         self.starts: asyncio.Semaphore | None = None
         self.problem = ""
         self._root = root
