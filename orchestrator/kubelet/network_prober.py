@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 
-from orchestrator.kubelet.grpc_health import is_serving
 from orchestrator.kubelet.hook import Commands
 from orchestrator.kubelet.http_probe import probe_http
 from orchestrator.kubelet.pod import Container, Probe
@@ -66,7 +65,9 @@ class NetworkProber:
             writer.close()
             return Answer(True)
         if probe.grpc is not None:
-            serving = await is_serving(ip, probe.grpc.port, probe.grpc.service)
+            from orchestrator.kubelet.grpc_health import is_serving  # Imported late: h2 and aiohttp slow the start.
+
+            serving = await is_serving(ip, probe.grpc.port, probe.grpc.service, seconds)
             return Answer(serving, "" if serving else "the gRPC health service does not say SERVING")
         return Answer(False, "expected one of exec, httpGet, tcpSocket, grpc, found none")
 
