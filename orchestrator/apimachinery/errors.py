@@ -200,14 +200,6 @@ def too_large_resource_version(asked: int, current: int, retry_seconds: int = 1)
     return status(504, "Timeout", message, {"causes": causes, "retryAfterSeconds": retry_seconds})
 
 
-def server_timeout(group: str, resource: str, operation: str, retry_seconds: int = 0) -> StatusError:
-    message = (
-        f"The {operation} operation against {qualified(group, resource)} "
-        "could not be completed at this time, please try again."
-    )
-    return status(500, "ServerTimeout", message, _details(group, resource, operation, retryAfterSeconds=retry_seconds))
-
-
 def internal(message: str) -> StatusError:
     details = {"causes": [{"message": message}]}
     return status(500, "InternalError", f"Internal error occurred: {message}", details)

@@ -155,10 +155,6 @@ def too_many(path: Path | str, actual: int, limit: int) -> FieldError:
     return FieldError(ErrorType.TOO_MANY, str(path), actual, f"must have at most {limit} {unit}")
 
 
-def type_invalid(path: Path | str, value: Any, detail: str) -> FieldError:
-    return FieldError(ErrorType.TYPE_INVALID, str(path), value, detail)
-
-
 def not_found(path: Path | str, value: Any) -> FieldError:
     return FieldError(ErrorType.NOT_FOUND, str(path), value)
 

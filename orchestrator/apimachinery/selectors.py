@@ -178,11 +178,6 @@ EVERYTHING = Selector()
 NOTHING = Selector(nothing=True)
 
 
-def from_set(labels: Mapping[str, str]) -> Selector:
-    """The selector for objects that have all these labels."""
-    return Selector(Requirement(key, "=", (value,)) for key, value in labels.items())
-
-
 def from_label_selector(selector: Object | None) -> Selector:
     """Convert a ``metav1.LabelSelector``; None selects nothing, an empty one everything. Raises ``SelectorError``."""
     if selector is None:

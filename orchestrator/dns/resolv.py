@@ -1,13 +1,6 @@
-"""Writes and reads ``resolv.conf`` files. Pure."""
+"""Reads ``resolv.conf`` files. Pure."""
 
 from __future__ import annotations
-
-NDOTS = "ndots:5"
-
-
-def resolv_conf(server: str, namespace: str, domain: str) -> str:
-    """The ``resolv.conf`` of a pod with dnsPolicy ClusterFirst."""
-    return f"search {namespace}.svc.{domain} svc.{domain} {domain}\nnameserver {server}\noptions {NDOTS}\n"
 
 
 def nameservers(text: str) -> list[str]:

@@ -80,9 +80,6 @@ class Links:
             del self._open[watch]
             watch.silence()
 
-    def is_cut(self, user: str) -> bool:
-        return user in self._cut
-
     @property
     def sound(self) -> bool:
         """Whether no fault that affects requests is active."""
