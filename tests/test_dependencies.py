@@ -1,0 +1,53 @@
+"""Each distribution declares every third-party package that its source imports."""
+
+import re
+import sys
+import tomllib
+from importlib.metadata import packages_distributions
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[1]
+IMPORT = re.compile(r"^[ \t]*(?:from (\w+)[\w.]* import [\w(]|import (\w+)[\w.]*(?: as \w+)?(?:  #.*)?$)", re.MULTILINE)
+"""An import statement, with the top-level module in one of two groups."""
+PROVIDED_BY_CALLER = {"kopf", "opentelemetry", "pytest", "pytest_asyncio"}
+"""Packages that Podium integrates with. Only a program that already uses such a package reaches the import."""
+TYPE_CHECKING_ONLY = {"typing_extensions"}
+
+
+def normalize_name(requirement):
+    """The name of a distribution in the normal form of PEP 503."""
+    return re.sub(r"[-_.]+", "-", re.match(r"[\w.-]+", requirement)[0]).lower()
+
+
+def read_declared_distributions(pyproject):
+    project = tomllib.loads(pyproject.read_text())["project"]
+    groups = [project["dependencies"], *project["optional-dependencies"].values()]
+    return {normalize_name(requirement) for group in groups for requirement in group}
+
+
+def find_imported_modules(package):
+    """The top-level modules that a package imports, each with one file that imports it."""
+    return {
+        from_module or module: path.relative_to(ROOT)
+        for path in (ROOT / package).rglob("*.py")
+        if "node_modules" not in path.parts
+        for from_module, module in IMPORT.findall(path.read_text())
+    }
+
+
+@pytest.mark.parametrize(
+    ("pyproject", "packages"), [("pyproject.toml", ["actors", "orchestrator"]), ("actors/pyproject.toml", ["actors"])]
+)
+def test_every_third_party_import_is_declared(pyproject, packages):
+    declared = read_declared_distributions(ROOT / pyproject)
+    providers = packages_distributions()
+    exempt = {*sys.stdlib_module_names, *packages, *PROVIDED_BY_CALLER, *TYPE_CHECKING_ONLY}
+    undeclared = {
+        module: str(path)
+        for package in packages
+        for module, path in find_imported_modules(package).items()
+        if module not in exempt and declared.isdisjoint(map(normalize_name, providers.get(module, [module])))
+    }
+    assert undeclared == {}
