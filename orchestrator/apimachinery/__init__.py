@@ -7,8 +7,8 @@ Reading order:
 
 - Objects: ``encoded`` (three MessagePack parts), ``metadata`` (decodes without managedFields), ``interned`` (shares
   equal parts in memory), ``copying`` (copy-on-write), ``tables`` (``kubectl get``).
-- Validation: ``quoting`` (Go's ``%q``), ``field`` (paths and field errors), ``errors`` (``Status``), ``names``,
-  ``meta`` (ObjectMeta).
+- Validation: ``quoting`` (Go's ``%q``), ``field`` (paths and field errors), ``status_error`` and ``errors``
+  (``Status``), ``names``, ``meta`` (ObjectMeta).
 - Values: ``timestamps``, ``durations``, ``quantity``, ``selectors``, ``field_selectors``, ``jsonpath``,
   ``conditions`` (lists of status conditions).
 - Templates in Go's language: ``gotemplate``.

@@ -11,32 +11,10 @@ from typing import Any
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, aggregate
 from orchestrator.apimachinery.quoting import quote
+from orchestrator.apimachinery.status_error import StatusError as StatusError
 
 OBJECT_MODIFIED = "the object has been modified; please apply your changes to the latest version and try again"
 NO_SUCH_ROUTE = "the server could not find the requested resource"
-
-
-class StatusError(Exception):
-    """An error that becomes the response to a request. ``status`` is a complete ``Status`` object."""
-
-    def __init__(self, status: Object) -> None:
-        super().__init__(status.get("message", ""))
-        self.status = status
-
-    @property
-    def code(self) -> int:
-        return int(self.status.get("code", 500))
-
-    @property
-    def reason(self) -> str:
-        return str(self.status.get("reason", ""))
-
-    @property
-    def message(self) -> str:
-        return str(self.status.get("message", ""))
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return StatusError, (self.status,)
 
 
 def status(code: int, reason: str, message: str, details: Object | None = None) -> StatusError:

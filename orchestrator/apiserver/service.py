@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import ssl
 from collections.abc import Mapping
 from functools import cached_property
@@ -12,6 +11,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from orchestrator.apiserver.outbound import CallError, Outbound
+from orchestrator.client.credentials import build_authorization_headers, create_tls_context
 from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig import Access, load
 
@@ -24,22 +24,13 @@ class Service:
 
     @cached_property
     def _tls(self) -> ssl.SSLContext | bool:
-        from orchestrator.client.https import tls_of
-
-        return tls_of(self._access)
+        return create_tls_context(self._access) or False
 
     def _credentials(self) -> dict[str, str]:
-        access = self._access
         try:
-            token = Path(access.token_file).read_text().strip() if access.token_file else access.token
+            return build_authorization_headers(self._access)
         except OSError as error:
-            raise CallError(f"cannot read {access.token_file}: {error.strerror}") from error
-        if token:
-            return {"Authorization": f"Bearer {token}"}
-        if access.user:
-            pair = base64.b64encode(f"{access.user}:{access.password}".encode()).decode()
-            return {"Authorization": f"Basic {pair}"}
-        return {}
+            raise CallError(f"cannot read {self._access.token_file}: {error.strerror}") from error
 
     async def send(self, outbound: Outbound, content: bytes, seconds: float) -> None:
         """POST a JSON text; the body of the answer is ignored. Raises ``CallError``."""

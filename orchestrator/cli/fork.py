@@ -73,7 +73,7 @@ def read(session: Session) -> list[Object]:
         try:
             found += session.list(resource, "")
         except ApiError as error:
-            if error.http_code not in (403, 404, 405):
+            if error.code not in (403, 404, 405):
                 raise
             refused.append(resource.plural_name)
     if refused:

@@ -42,7 +42,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         code = _run(name, words)
         _flush()
     except CommandError as error:
-        return fail(str(error), code=error.code)
+        return fail(str(error), code=error.exit_code)
     except KeyboardInterrupt:
         return 130
     except OSError as error:

@@ -43,7 +43,7 @@ def run(options: argparse.Namespace) -> int:
     try:
         status = connection.get(PATH)
     except ApiError as error:
-        if error.http_code == 404:
+        if error.code == 404:
             raise CommandError(f"{connection.access.server} is not Podium: it does not serve {PATH}") from error
         raise
     finally:

@@ -28,7 +28,7 @@ def run(options: argparse.Namespace) -> int:
     try:
         made = connection.call("POST", LINKS)[1]
     except ApiError as error:
-        if error.http_code == 404:
+        if error.code == 404:
             raise CommandError(f"{connection.access.server} is not Podium: it has no web page") from error
         raise
     finally:

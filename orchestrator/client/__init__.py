@@ -7,7 +7,8 @@ component.
 In reading order:
 
 - ``protocol`` (requests and replies), ``kinds``, ``requests`` and ``splice`` (build a request for each verb)
-- ``transport`` (the interface), ``mailbox`` and ``https`` (its two implementations), ``kubeconfig``
+- ``transport`` (the interface), ``mailbox`` and ``https`` (its two implementations)
+- ``kubeconfig`` (finds the credentials), ``credentials`` (TLS context and headers), also used by the command line
 - ``client`` (typed verbs), ``coalescer`` (sends the requests of one turn of the event loop together)
 - ``view`` (one object), ``cache``, ``subscription``, ``reflector`` (list and watch), ``informer`` (updates one cache),
   ``informers`` (one cache of each kind per process)

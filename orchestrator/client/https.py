@@ -8,9 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable
-from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlencode
 
@@ -21,6 +19,7 @@ import orjson
 from actors import Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, decode_part, encode, encode_part
+from orchestrator.client.credentials import build_authorization_headers, create_tls_context, load_client_certificate
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kubeconfig import Access
 from orchestrator.client.protocol import Options, Request, Response, Target, Verb
@@ -80,7 +79,7 @@ class HttpTransport:
         self._access = access
         self._timeout = aiohttp.ClientTimeout(total=timeout_seconds)
         self._session: aiohttp.ClientSession | None = None
-        self._tls: ssl.SSLContext | bool = False
+        self._tls: ssl.SSLContext | None = None
         self._watches: dict[int, asyncio.Task[None]] = {}
         self._count = 0
 
@@ -178,13 +177,13 @@ class HttpTransport:
     def renew(self, certificate: bytes, key: bytes) -> None:
         """Use another client certificate for new connections. Open ones keep theirs."""
         self._access = msgspec.structs.replace(self._access, certificate=certificate, key=key)
-        if isinstance(self._tls, ssl.SSLContext):
-            _load_pair(self._tls, certificate, key)
+        if self._tls is not None:
+            load_client_certificate(self._tls, certificate, key)
 
     def _open(self) -> aiohttp.ClientSession:
         if self._session is None:
-            self._tls = tls_of(self._access)
-            connector = aiohttp.TCPConnector(ssl=self._tls, limit=0)
+            self._tls = create_tls_context(self._access)
+            connector = aiohttp.TCPConnector(ssl=self._tls or False, limit=0)
             self._session = aiohttp.ClientSession(connector=connector, read_bufsize=2**18)
         return self._session
 
@@ -194,13 +193,7 @@ class HttpTransport:
             headers["Content-Type"] = f"application/{request.patch_type}"
         elif request.verb in (Verb.CREATE, Verb.UPDATE, Verb.DELETE, Verb.DELETECOLLECTION):
             headers["Content-Type"] = "application/json"
-        access = self._access
-        token = Path(access.token_file).read_text().strip() if access.token_file else access.token
-        if token:
-            headers["Authorization"] = f"Bearer {token}"
-        elif access.user:
-            headers["Authorization"] = aiohttp.BasicAuth(access.user, access.password).encode()
-        return headers
+        return headers | build_authorization_headers(self._access)
 
     async def _read(
         self, answer: aiohttp.ClientResponse, target: Target, subscriber: Ref[Any], number: int, tag: str
@@ -346,25 +339,3 @@ def _response(code: int, content: bytes, request: Request) -> Response:
         return Response(code, _revision(obj), body=encode_part(obj))
     revision = _revision(obj)
     return Response(code, revision, encode(obj, revision))
-
-
-def tls_of(access: Access) -> ssl.SSLContext | bool:
-    """The TLS context for the server and our credentials, or False if the server uses plain HTTP."""
-    if not access.server.startswith("https:"):
-        return False
-    context = ssl.create_default_context(cadata=access.authority.decode() if access.authority else None)
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13's default rejects many clusters' certificates
-    if access.insecure:
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
-    if access.certificate:
-        _load_pair(context, access.certificate, access.key)
-    return context
-
-
-def _load_pair(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
-    """Load a client certificate and key. OpenSSL reads them only from a file, here a private temporary one."""
-    with tempfile.NamedTemporaryFile() as pair:
-        pair.write(certificate + b"\n" + key)
-        pair.flush()
-        context.load_cert_chain(pair.name)

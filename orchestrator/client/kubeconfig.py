@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +17,9 @@ IN_CLUSTER = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 SERVERS = "podium.dev/servers"
 """The extension of a kubeconfig's cluster entry that lists all API servers of the cluster."""
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+SECTIONS = ("clusters", "users", "contexts")
+PATH_FIELDS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
+"""Fields that are paths relative to the kubeconfig."""
 
 
 class Access(msgspec.Struct, frozen=True):
@@ -62,6 +65,23 @@ def load(path: str | Path | None = None, *, context: str = "", environment: Mapp
     return parse(document, str(chosen), context=context)
 
 
+def load_merged(paths: Sequence[Path], *, context: str = "") -> Access:
+    """Read a context of one or more kubeconfigs, merged as by kubectl. Raises ``KubeconfigError``.
+
+    For entries of the same name, and for the current context, the first file wins.
+    """
+    if len(paths) == 1:
+        return load(paths[0], context=context)
+    merged: dict[str, Any] = {}
+    for document in map(_read_with_absolute_paths, paths):
+        context = context or document.get("current-context") or ""
+        for section in SECTIONS:
+            entries = merged.setdefault(section, [])
+            names = {entry.get("name") for entry in entries}
+            entries.extend(entry for entry in document.get(section) or () if entry.get("name") not in names)
+    return parse(merged, str(paths[0]), context=context)
+
+
 def parse(document: dict[str, Any], path: str, *, context: str = "") -> Access:
     """Read one context of a decoded kubeconfig. Paths in it are relative to the folder of ``path``."""
     name = context or document.get("current-context") or ""
@@ -102,6 +122,21 @@ def in_cluster(folder: Path = IN_CLUSTER, environment: Mapping[str, str] | None 
         authority=(folder / "ca.crt").read_bytes(),
         token_file=str(folder / "token"),
     )
+
+
+def _read_with_absolute_paths(path: Path) -> dict[str, Any]:
+    """Decode a kubeconfig and resolve the paths in it against its folder. Raises ``KubeconfigError``."""
+    try:
+        document: dict[str, Any] = yaml.load(path.read_bytes(), Loader=LOADER) or {}
+    except (OSError, yaml.YAMLError) as error:
+        raise KubeconfigError(str(path), "a readable kubeconfig", str(error).replace("\n", " ")) from error
+    for section in ("clusters", "users"):
+        for entry in document.get(section) or ():
+            fields = entry.get(section.removesuffix("s")) or {}
+            for name in PATH_FIELDS:
+                if name in fields:
+                    fields[name] = str(path.parent / fields[name])
+    return document
 
 
 def _named(document: dict[str, Any], section: str, name: str, word: str, path: str) -> dict[str, Any]:

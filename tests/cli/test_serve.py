@@ -61,4 +61,4 @@ def test_a_member_that_has_its_keys_needs_no_authority(tmp_path: Path) -> None:
 def test_invalid_members_are_a_one_line_error(tmp_path: Path, words: list[str], said: str) -> None:
     with pytest.raises(CommandError, match=said) as refused:
         serve.run(options(tmp_path, *words))
-    assert refused.value.code == 2
+    assert refused.value.exit_code == 2

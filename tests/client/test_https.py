@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import ssl
-from collections.abc import Callable
 from typing import Any
 
 import orjson
@@ -14,11 +12,10 @@ from aiohttp import web
 from actors import Actor, System
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.cli.remote import connection
 from orchestrator.client import requests
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
-from orchestrator.client.https import HttpTransport, body, path, query, tls_of
+from orchestrator.client.https import HttpTransport, body, path, query
 from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS, NODES
 from orchestrator.client.kubeconfig import Access
 from orchestrator.client.protocol import Options
@@ -176,9 +173,3 @@ async def test_an_unreachable_server_is_a_transport_error() -> None:
     with pytest.raises(TransportError, match="expected an answer"):
         await client.get(CONFIGMAPS, "a", "default")
     await client.transport.close()
-
-
-@pytest.mark.parametrize("settings", [tls_of, connection.tls])
-def test_an_authority_without_key_identifiers_is_trusted(settings: Callable[[Access], ssl.SSLContext]) -> None:
-    """Python 3.13 refuses the certificates of such an authority by default; Go and kubectl do not."""
-    assert not settings(Access("https://127.0.0.1:1")).verify_flags & ssl.VERIFY_X509_STRICT

@@ -42,7 +42,7 @@ def read(session: Session) -> Picture:
     try:
         status = session.connection.get(STATUS)
     except ApiError as error:
-        if error.http_code not in (403, 404):
+        if error.code not in (403, 404):
             raise
         rows = len(pages[PODS].rows) + pages[PODS].missing
         return Picture(f"{session.connection.access.server} · {counted(rows, 'pod')}", pages)

@@ -1,8 +1,8 @@
 """The client side of the verbs: finds the cluster, discovers its resources and sends blocking requests over HTTPS.
 
-Called by ``cli/verb``; imports ``client.kubeconfig`` and ``apimachinery``. A verb sends few requests, one after the
-other, so it uses the standard library's HTTP client: importing aiohttp takes longer than a whole ``podium get``. Only
-``sockets`` (exec, port-forward) imports aiohttp.
+Called by ``cli/verb``. Kubeconfigs, credentials and ``StatusError`` are shared with ``client``; only the transport
+differs. A verb sends few requests, one after the other, so it uses the standard library's HTTP client: importing
+aiohttp takes longer than a whole ``podium get``. Only ``sockets`` (exec, port-forward) imports aiohttp.
 
 In reading order: ``access`` (selects the kubeconfig), ``connection`` (sends a request), ``resource`` and ``discovery``
 (served resources), ``session`` (the state of one run), ``arguments`` (parses ``deploy/web svc``), ``manifests``

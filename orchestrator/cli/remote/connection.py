@@ -5,8 +5,6 @@ from __future__ import annotations
 import http.client
 import socket
 import ssl
-import tempfile
-from base64 import b64encode
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import IO, Any
@@ -14,7 +12,9 @@ from urllib.parse import urlencode, urlsplit
 
 import msgspec
 
+from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.cli.terminal import CommandError
+from orchestrator.client.credentials import build_authorization_headers, create_tls_context
 from orchestrator.client.kubeconfig import Access
 
 Object = dict[str, Any]
@@ -38,14 +38,11 @@ encode = msgspec.json.Encoder().encode
 decode = msgspec.json.Decoder().decode
 
 
-class ApiError(CommandError):
-    """An error response. ``status`` is the ``Status`` object in its body."""
+class ApiError(StatusError, CommandError):
+    """A ``StatusError`` that ends the command, with its message on one line, unless the verb catches it."""
 
-    def __init__(self, status: Object) -> None:
-        super().__init__(one_line(status))
-        self.status = status
-        self.http_code = int(status.get("code") or 0)
-        self.reason = str(status.get("reason") or "")
+    def __str__(self) -> str:
+        return one_line(self.status)
 
 
 def one_line(status: Object) -> str:
@@ -131,19 +128,9 @@ class Connection:
             self._kept.close()
             self._kept = None
 
-    def credentials(self) -> dict[str, str]:
-        """The authentication headers, read anew from the token file if there is one."""
-        access = self.access
-        token = Path(access.token_file).read_text().strip() if access.token_file else access.token
-        if token:
-            return {"Authorization": f"Bearer {token}"}
-        if access.user:
-            pair = b64encode(f"{access.user}:{access.password}".encode()).decode()
-            return {"Authorization": f"Basic {pair}"}
-        return {}
-
     def _headers(self, accept: str, content: str) -> dict[str, str]:
-        return {"Accept": accept, "Content-Type": content, "User-Agent": "podium", **self.credentials()}
+        headers = {"Accept": accept, "Content-Type": content, "User-Agent": "podium"}
+        return headers | build_authorization_headers(self.access)
 
     def _exchange(
         self, method: str, url: str, payload: bytes | None, headers: dict[str, str]
@@ -214,9 +201,10 @@ class Connection:
     def _connect(self, timeout: float | None) -> http.client.HTTPConnection:
         parts = urlsplit(self.access.server)
         host, port = parts.hostname or "", parts.port
-        if parts.scheme == "http":
+        context = create_tls_context(self.access)
+        if context is None:
             return http.client.HTTPConnection(host, port, timeout=timeout)
-        return NamedHttpsConnection(host, port, timeout, tls(self.access), self.access.server_name or host)
+        return NamedHttpsConnection(host, port, timeout, context, self.access.server_name or host)
 
     def _note(self, answer: http.client.HTTPResponse) -> None:
         for value in answer.headers.get_all("Warning") or ():
@@ -239,21 +227,6 @@ class NamedHttpsConnection(http.client.HTTPSConnection):
         plain = socket.create_connection((self.host, self.port), self.timeout)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.sock = self._tls.wrap_socket(plain, server_hostname=self._server_name)
-
-
-def tls(access: Access) -> ssl.SSLContext:
-    context = ssl.create_default_context(cadata=access.authority.decode() if access.authority else None)
-    # Python 3.13 sets VERIFY_X509_STRICT by default, which rejects the certificates of many clusters.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    if access.insecure:
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
-    if access.certificate:
-        with tempfile.NamedTemporaryFile() as pair:  # OpenSSL loads a client certificate only from a file
-            pair.write(access.certificate + b"\n" + access.key)
-            pair.flush()
-            context.load_cert_chain(pair.name)
-    return context
 
 
 def query_text(query: Query | None) -> str:

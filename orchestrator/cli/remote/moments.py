@@ -40,7 +40,7 @@ def enter(connection: Connection, at: str) -> float:
     try:
         found = connection.get(PATH + quote(server_form(at, datetime.now().astimezone())))
     except ApiError as error:
-        if error.http_code == 404:
+        if error.code == 404:
             server = connection.access.server
             raise CommandError(f"{server} keeps no history that clients can read: it is not Podium") from error
         raise

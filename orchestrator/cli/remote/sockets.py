@@ -9,8 +9,9 @@ from urllib.parse import urlencode
 
 import aiohttp
 
-from orchestrator.cli.remote.connection import ApiError, Connection, decoded, tls
+from orchestrator.cli.remote.connection import ApiError, Connection, decoded
 from orchestrator.cli.terminal import CommandError
+from orchestrator.client.credentials import build_authorization_headers, create_tls_context
 
 MAX_MESSAGE_BYTES = 16 * 2**20
 HEARTBEAT_SECONDS = 30.0
@@ -24,9 +25,9 @@ async def connect(
     """Open a WebSocket. Raises ``ApiError`` with the server's message when it refuses the upgrade."""
     access = connection.access
     url = f"{access.server}{path}?{urlencode(query)}"
-    secure: Any = tls(access) if access.server.startswith("https:") else False
-    session = aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=secure), headers=connection.credentials())
-    async with session:
+    headers = build_authorization_headers(access)
+    connector = aiohttp.TCPConnector(ssl=create_tls_context(access) or False)
+    async with aiohttp.ClientSession(connector=connector, headers=headers) as session:
         options: dict[str, Any] = {"server_hostname": access.server_name} if access.server_name else {}
         try:
             socket = await session.ws_connect(

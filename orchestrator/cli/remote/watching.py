@@ -38,7 +38,7 @@ def follow(session: Session, resource: Resource, namespace: str, name: str, seco
             for event in session.connection.events(path, query):
                 yield None if event["type"] == "DELETED" else event["object"]
         except ApiError as error:
-            if error.http_code != GONE:
+            if error.code != GONE:
                 raise
         if time.monotonic() >= deadline:
             return

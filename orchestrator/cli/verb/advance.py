@@ -42,7 +42,7 @@ def _advance(session: Session, seconds: float) -> dict[str, str]:
     try:
         found: dict[str, str] = session.connection.call("POST", PATH, body={"seconds": seconds})[1]
     except ApiError as error:
-        if error.http_code != 404:
+        if error.code != 404:
             raise
         text = "this cluster runs in real time; `podium test --virtual -- COMMAND` runs one in virtual time"
         raise CommandError(f"podium advance: {text}") from error

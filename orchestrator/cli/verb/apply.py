@@ -92,7 +92,7 @@ def revision_of(session: Session, path: str) -> str | None:
     try:
         found: str | None = session.connection.get(path)["metadata"].get("resourceVersion")
     except ApiError as error:
-        if error.http_code != 404:
+        if error.code != 404:
             raise
         return None
     return found

@@ -68,7 +68,7 @@ def run(options: argparse.Namespace) -> int:
             try:
                 uid = delete(session, target, options)
             except ApiError as error:
-                if error.http_code != 404 or not options.ignore_not_found:
+                if error.code != 404 or not options.ignore_not_found:
                     code = fail(str(error))
                 continue
             print(said(target, options), flush=True)
@@ -138,7 +138,7 @@ def wait(session: Session, gone: Sequence[tuple[Target, str]], limit_seconds: fl
             try:
                 done = until(follow(session, resource, namespace, name, limit_seconds), is_gone)
             except ApiError as error:
-                if error.http_code in (403, 404, 405):
+                if error.code in (403, 404, 405):
                     continue
                 raise
         if not done:

@@ -62,7 +62,7 @@ def read(options: argparse.Namespace, at: str | None) -> Found:
                 try:
                     found[resource.title(name)] = session.get(resource, name)
                 except ApiError as error:
-                    if error.http_code != 404:
+                    if error.code != 404:
                         raise
     return found
 
@@ -82,7 +82,7 @@ def planned(options: argparse.Namespace) -> tuple[Found, Found]:
             try:
                 before[title] = session.get(resource, obj["metadata"]["name"], session.place(resource, obj))
             except ApiError as error:
-                if error.http_code != 404:
+                if error.code != 404:
                     raise
     return before, after
 

@@ -117,9 +117,9 @@ def evict(session: Session, pod: Object, options: argparse.Namespace, deadline: 
                 else:
                     session.connection.call("POST", f"{path}/eviction", None, eviction)
             except ApiError as error:
-                if error.http_code == 404:
+                if error.code == 404:
                     return
-                if error.http_code != 429:
+                if error.code != 429:
                     raise
                 if time.monotonic() + RETRY_SECONDS > deadline:
                     raise CommandError(f"pod {namespace}/{name} was not evicted in time: {error}") from error

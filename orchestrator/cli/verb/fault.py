@@ -54,7 +54,7 @@ def _inject(session: Session, body: dict[str, Any]) -> int:
     try:
         done = session.connection.call("POST", PATH, body=body)[1]
     except ApiError as error:
-        if error.http_code != 404:
+        if error.code != 404:
             raise
         raise CommandError(f"podium fault: {REFUSED}") from error
     print(done["fault"] if done["done"] else f"{done['fault']}: there was none")

@@ -89,7 +89,7 @@ def answers(
                 path = resource.path(session.place(resource), name)
                 yield session.connection.get(path, {"includeObject": include}, accept=accept)
             except ApiError as error:
-                if error.http_code != 404:
+                if error.code != 404:
                     raise
                 missing(error, options)
         return
@@ -211,7 +211,7 @@ def watch(session: Session, selections: Sequence[Selection], options: argparse.N
             for event in session.connection.events(path, {**asked, "resourceVersion": revision}, accept=accept):
                 revision = printer.event(event) or revision
         except ApiError as error:
-            if error.http_code != GONE:
+            if error.code != GONE:
                 raise
             revision = session.connection.get(path, {**asked, "limit": 1})["metadata"]["resourceVersion"]
 

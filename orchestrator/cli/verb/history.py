@@ -65,7 +65,7 @@ def read(session: Session, resource: Resource, name: str, limit: int, *, status:
         try:
             page = session.connection.get(PATH, query)
         except ApiError as error:
-            if error.http_code == 404:
+            if error.code == 404:
                 server = session.connection.access.server
                 raise CommandError(f"{server} keeps no history that clients can read: it is not Podium") from error
             raise

@@ -69,7 +69,7 @@ def check_server(connection: Connection) -> None:
     try:
         status = connection.get(STATUS)
     except ApiError as error:  # A user who may create Nodes need not be allowed to read the status.
-        if error.http_code == 404:
+        if error.code == 404:
             print(f"warning: {OTHER_SERVER}", file=sys.stderr)
         return
     if "tree" in status and all(actor["name"] != FLEET for actor in status["tree"]["children"]):

@@ -67,7 +67,7 @@ def items(session: Session, path: str, options: argparse.Namespace) -> list[Obje
             return [session.connection.get(f"{path}/{options.name}")]
         found: list[Object] = session.connection.get(path, {"labelSelector": options.selector}).get("items") or []
     except ApiError as error:
-        if (error.http_code in (404, 503) and error.reason != "NotFound") or "could not find" in str(error):
+        if (error.code in (404, 503) and error.reason != "NotFound") or "could not find" in str(error):
             raise CommandError(
                 "the server does not serve metrics.k8s.io; the cluster needs a metrics server"
             ) from error

@@ -56,7 +56,7 @@ def _chain(session: Session, path: str) -> dict[str, Any]:
     try:
         found: dict[str, Any] = session.connection.get(CHAIN, {"path": path})
     except ApiError as error:
-        if error.http_code not in (403, 404):
+        if error.code not in (403, 404):
             raise
         return NO_CHAIN
     return found
@@ -80,9 +80,9 @@ def _read(session: Session, wanted: Wanted) -> Any:
             case ReadLog():
                 return _log(session, wanted)
     except ApiError as error:
-        if error.http_code not in (400, 403, 404, 500):
+        if error.code not in (400, 403, 404, 500):
             raise
-        return error.http_code == 404 if isinstance(wanted, Lacks) else _nothing(wanted)
+        return error.code == 404 if isinstance(wanted, Lacks) else _nothing(wanted)
 
 
 def _nothing(wanted: Wanted) -> Any:

@@ -6,7 +6,8 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
-from orchestrator.cli.remote.connection import Connection, Query, decoded, one_line, query_text
+from orchestrator import StatusError
+from orchestrator.cli.remote.connection import ApiError, Connection, Query, decoded, one_line, query_text
 from orchestrator.cli.terminal import CommandError
 from orchestrator.client.kubeconfig import Access
 
@@ -85,7 +86,8 @@ def test_a_broken_answer_is_a_one_line_error(broken: bytes) -> None:
         thread.join()
 
 
-def test_credentials_are_a_token_or_a_password() -> None:
-    assert Connection(Access(server="", token="t")).credentials() == {"Authorization": "Bearer t"}
-    assert Connection(Access(server="", user="u", password="p")).credentials() == {"Authorization": "Basic dTpw"}
-    assert Connection(Access(server="")).credentials() == {}
+def test_an_error_response_is_a_status_error_that_ends_the_command_with_one_line() -> None:
+    error = ApiError({"code": 404, "reason": "NotFound", "message": 'pods "web"\n  not found'})
+    assert isinstance(error, StatusError)
+    assert isinstance(error, CommandError)
+    assert (error.code, error.reason, error.exit_code, str(error)) == (404, "NotFound", 1, 'pods "web" not found')

@@ -1,0 +1,31 @@
+"""The exception for an error response of the API, shared by the server and all clients.
+
+It is separate from ``errors``, which builds the responses, because the command line must start without that import.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+
+class StatusError(Exception):
+    """An error that becomes the response to a request. ``status`` is a complete ``Status`` object."""
+
+    def __init__(self, status: dict[str, Any]) -> None:
+        super().__init__(status.get("message", ""))
+        self.status = status
+
+    @property
+    def code(self) -> int:
+        return int(self.status.get("code", 500))
+
+    @property
+    def reason(self) -> str:
+        return str(self.status.get("reason", ""))
+
+    @property
+    def message(self) -> str:
+        return str(self.status.get("message", ""))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return StatusError, (self.status,)
