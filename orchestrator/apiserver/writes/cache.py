@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import random
 import re
-from collections.abc import Callable, Hashable
+from collections.abc import Hashable
 
 import msgspec
 
@@ -24,10 +24,12 @@ from orchestrator.apimachinery.meta import generate_name
 from orchestrator.apimachinery.metadata import managed_fields
 from orchestrator.apimachinery.names import path_segment
 from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.mirror import Mirror
 from orchestrator.apiserver.uids import new_uid
 from orchestrator.apiserver.writes import bodies
+from orchestrator.apiserver.writes.cache_keys import Alike, Marks, Seen
 from orchestrator.apiserver.writes.pieces import Path, Pieces, pieces_of, places, take_out
 from orchestrator.apiserver.writes.write import Write, changed_parts
 from orchestrator.client.protocol import Verb
@@ -48,15 +50,6 @@ _TIMES = re.compile(rb"\xa4time\xb4(.{20})", re.DOTALL).findall
 _FRACTION = re.compile(r"\.\d{6}Z", re.ASCII).fullmatch
 
 
-class Marks(msgspec.Struct):
-    """The fields of the current metadata that decide whether a template may be used."""
-
-    uid: str = ""
-    deletionTimestamp: str | None = None
-    managedFields: msgspec.Raw = msgspec.Raw(b"")
-    labels: msgspec.Raw = msgspec.Raw(b"")
-
-
 class _Reference(msgspec.Struct):
     uid: str = ""
 
@@ -72,58 +65,25 @@ _OWNER = 'k:{"uid":"%s"}'
 _marks = msgspec.msgpack.Decoder(Marks).decode
 
 
-class Alike(msgspec.Struct, frozen=True, eq=False):
-    """What differs between equal writes of one kind."""
-
-    texts: tuple[str, ...] = ()
-    """Paths of the per-object strings (name, uid, address) in the request: dotted field names, ``*`` for each element
-    of a list. The stored object has them at the same paths, unless ``moved`` names another."""
-    moved: tuple[tuple[str, str], ...] = ()
-    """Pairs of a path in ``texts`` and the different path at which the stored object has that string."""
-    kept: tuple[str, ...] = ()
-    """Paths of per-object strings in the current object, outside its metadata and status. The result keeps them at the
-    same paths, unless ``texts`` replaces them. If this is set, the time of the write and the uid of the object's owner
-    also count as per-object strings."""
-    keys: tuple[tuple[str, str], ...] = ()
-    """Pairs of a path in ``texts`` and the format of the managed fields key for the list element that has that
-    string."""
-    creates: bool = False
-    """Whether the object is new. Its name is generated, unless it is among the per-object strings (``texts``). Of an
-    existing object only status, spec and managed fields can change, and the labels if it ``adds_labels``."""
-    adds_labels: bool = False
-    """Whether the labels of the request are added to those of the current object."""
-    looks_at_spec: bool = False
-    """Whether the result depends on the current spec."""
-    allows: Callable[[Write, Marks, list[str]], bool] = lambda write, marks, texts: True
-    """Whether the request's preconditions hold, such as a matching uid. It gets the write, the ``Marks`` of the current
-    object, and the strings at ``texts`` followed by those at ``kept``."""
-    read: bodies.Reader = lambda body: None
-    """A faster function that takes ``texts`` out of common bodies. If it returns None, ``take_out`` is used."""
-    repeated: Callable[[bytes, list[str]], tuple[bytes, list[str]] | None] = lambda status, texts: None
-    """Removes from the current status the per-object strings that the request repeats. Returns the remaining status,
-    and the removed strings that occur in managed fields. If it returns None, writes are equal only if their objects
-    have identical statuses."""
-
-
-def _binding(write: Write, marks: Marks, texts: list[str]) -> bool:
+def _binding(call: Call, current: Value | None, marks: Marks, texts: list[str]) -> bool:
     name, uid, node = texts
-    return name == write.call.name and uid in ("", marks.uid) and bool(node)
+    return name == call.name and uid in ("", marks.uid) and bool(node)
 
 
-def _status(write: Write, marks: Marks, texts: list[str]) -> bool:
+def _status(call: Call, current: Value | None, marks: Marks, texts: list[str]) -> bool:
     uid, revision, *_ = texts
-    assert write.current is not None
-    return uid in ("", marks.uid) and revision in ("", str(write.current.mod_revision))
+    assert current is not None
+    return uid in ("", marks.uid) and revision in ("", str(current.mod_revision))
 
 
-def _renewal(write: Write, _marks: Marks, texts: list[str]) -> bool:
+def _renewal(call: Call, current: Value | None, _marks: Marks, texts: list[str]) -> bool:
     """Whether the patch only sets ``renewTime``, to a new value within the current second."""
     moment, _, before, *_ = texts
-    is_now = moment[:19] == rfc3339(write.call.now)[:-1] and bool(_FRACTION(moment[19:]))
-    return is_now and moment != before and write.call.request.body.startswith(_RENEWAL)
+    is_now = moment[:19] == rfc3339(call.now)[:-1] and bool(_FRACTION(moment[19:]))
+    return is_now and moment != before and call.request.body.startswith(_RENEWAL)
 
 
-def _event(_write: Write, _marks: Marks, texts: list[str]) -> bool:
+def _event(call: Call, current: Value | None, _marks: Marks, texts: list[str]) -> bool:
     return not path_segment(texts[0])
 
 
@@ -194,17 +154,6 @@ class Template(msgspec.Struct, frozen=True, eq=False):
     """The encoded labels that replace ``Seen.labels``."""
 
 
-class Seen(msgspec.Struct, frozen=True, eq=False):
-    """The cache key and the per-object strings of one write."""
-
-    key: Hashable
-    texts: list[str]
-    managed: bytes = b""
-    """The current managed fields."""
-    labels: bytes = b""
-    """The current labels, if the request adds some."""
-
-
 class EqualWrites:
     """The templates of one server. ``enabled`` False: every write takes all stages."""
 
@@ -241,6 +190,7 @@ class EqualWrites:
         if seen is None or change is None or change.parts is None or write.result is None:
             return
         alike = write.plan.alike
+        assert alike is not None
         if alike.creates and not write.generated and not alike.texts:
             return  # the client chose the name, so no other create is equal
         key = hash(seen.key)
@@ -269,11 +219,11 @@ class EqualWrites:
             if found is None:
                 return None
             body, texts = found
-        generation = self._mirror.generation if write.plan.plugins else 0
+        generation = self._mirror.generation if write.plan.has_plugins else 0
         validation, second = options.field_validation, int(call.now)
         if current is None:
             new = id(alike), call.manager, validation, second, generation, body, call.namespace
-            return Seen(new, texts) if alike.allows(write, NO_MARKS, texts) else None
+            return Seen(new, texts) if alike.allows(call, current, NO_MARKS, texts) else None
         marks = _marks(current.parts[0])
         managed = bytes(marks.managedFields)
         if not managed:
@@ -294,7 +244,7 @@ class EqualWrites:
             status, named = found
             for text in named:
                 part = part.replace(f'"{text}"'.encode(), b"")
-        if not alike.allows(write, marks, texts):
+        if not alike.allows(call, current, marks, texts):
             return None
         deleting = marks.deletionTimestamp is not None
         labels = b""
@@ -403,6 +353,7 @@ def _template_of_new(write: Write, alike: Alike) -> Template | None:
     assert result is not None
     assert change is not None
     assert new is not None
+    assert write.seen is not None
     metadata = decode_part(result.metadata)
     gaps: dict[Path, int] = _gaps(write, alike)[0] if alike.texts else {("metadata", "name"): 0}
     texts = write.seen.texts if alike.texts else [metadata["name"]]
@@ -429,6 +380,7 @@ def _indexed(gaps: dict[Path, int], fields: dict[str, str] | None) -> tuple[tupl
 def _gaps(write: Write, alike: Alike) -> tuple[dict[Path, int], dict[str, tuple[int, str]]]:
     """The paths of the per-object strings in the stored object, and the managed fields keys that contain such a string.
     Each maps to the position of its string in ``Seen.texts``."""
+    assert write.seen is not None
     gaps: dict[Path, int] = {}
     keys: dict[str, tuple[int, str]] = {}
     body, formats, moved, texts = write.call.body(), dict(alike.keys), dict(alike.moved), write.seen.texts

@@ -190,6 +190,7 @@ def _caused(write: Write) -> Change:
     """The change with its cause, which the store keeps beside the revision."""
     assert write.change is not None
     change, call = write.change, write.call
+    assert write.answers is not None
     cause = cause_of(write.answers.trace, write.actor or call.identity.user, call.request.cause)
     return Change(change.key, change.parts, change.expect, change.fields, change.lease, cause)
 

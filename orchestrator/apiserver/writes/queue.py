@@ -282,6 +282,7 @@ class Queue:
             write.refuse(errors.timeout("request did not complete within the allotted timeout"))
             return False
         self._outside += 1
+        assert write.answers is not None
         write.answers.release_slot()
         self._start(self._ask_outside(write), "admission")
         return True

@@ -23,11 +23,10 @@ from orchestrator.apiserver.fairness import Seats, Slot
 from orchestrator.apiserver.served import resource_of
 from orchestrator.apiserver.versions import in_requested_version
 from orchestrator.apiserver.writes.delete_options import delete_options
-from orchestrator.apiserver.writes.plan import Plan
 from orchestrator.apiserver.writes.queue import Queue
 from orchestrator.apiserver.writes.stages import Stages
 from orchestrator.apiserver.writes.table import action_of, key_of
-from orchestrator.apiserver.writes.write import Action, Answers, Write
+from orchestrator.apiserver.writes.write import Action, Answers, Plan, Write
 from orchestrator.client.protocol import (
     MAX_BATCH_REQUESTS,
     ApiRequest,
@@ -252,7 +251,7 @@ class Requests:
             call.subscriber, call.tag = alone.subscriber, alone.tag
         if not route.any_name:
             self._authorizer.check(call)
-        if route.action is None:
+        if route.action is None or route.plan is None:
             return call
         if request.verb is Verb.DELETE:
             options = delete_options(call)

@@ -1,10 +1,16 @@
-"""Leads a write through its stages, each a method of ``Stages``. Their order is in ``plan``."""
+"""The stages of a write, their order (``Stages._list_stages``), and the loop that runs them.
+
+After these stages, ``conclude`` charges quotas and commits, once for all writes of a turn, and ``Write.answer`` calls
+the auditors. Requests that store nothing (reviews, tokens, evictions, CONNECT) pass only the admission stages, by
+``Stages.admitted``. What each kind of write does in the stages ``verb`` and ``fold`` is in ``table``.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import random
 from collections.abc import Sequence
+from functools import partial
 
 from orchestrator.api.custom.catalog import Catalog
 from orchestrator.api.custom.definition import CustomResource
@@ -20,6 +26,7 @@ from orchestrator.apiserver.conversion.converter import Converter
 from orchestrator.apiserver.conversion.views import prepare
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.objects import rules_of
+from orchestrator.apiserver.special.claim_status import is_claim_status
 from orchestrator.apiserver.special.ephemeral import only_ephemeral
 from orchestrator.apiserver.special.kinds import Guards
 from orchestrator.apiserver.special.resize import only_resize
@@ -30,10 +37,21 @@ from orchestrator.apiserver.writes.change import set_change
 from orchestrator.apiserver.writes.commit import Commits
 from orchestrator.apiserver.writes.known import Known
 from orchestrator.apiserver.writes.pieces import steps_of
-from orchestrator.apiserver.writes.plan import STAGES, Case, Plan, has_webhook, runs_again, validated_resources
+from orchestrator.apiserver.writes.plan import (
+    Case,
+    Stage,
+    has_webhook,
+    is_any_plugin_concerned,
+    needs_new_object_converted,
+    needs_old_object_converted,
+    needs_policy_versions_converted,
+    needs_reinvocation,
+    runs_again,
+    validated_resources,
+)
 from orchestrator.apiserver.writes.sameness import same_but_times
-from orchestrator.apiserver.writes.validation import validate, validate_in_slices
-from orchestrator.apiserver.writes.write import Action, Auditor, Operation, Write
+from orchestrator.apiserver.writes.validation import takes_long, validate, validate_in_slices
+from orchestrator.apiserver.writes.write import Action, Auditor, Operation, Plan, Write
 from orchestrator.client.protocol import Verb
 
 
@@ -87,11 +105,7 @@ class Stages:
             if (restricted or not each.of_nodes) and each.handles(action.operation, resource, subresource)
         )
         case = Case(action, resource, subresource, plugins)
-        steps = tuple(
-            (getattr(self, stage.asks) if isinstance(stage.asks, str) else stage.asks, getattr(self, stage.name))
-            for stage in STAGES[: 1 + [stage.name for stage in STAGES].index("change")]
-            if stage.applies(case)
-        )
+        steps = tuple((stage.wait_condition, stage.run) for stage in self._list_stages(case) if stage.applies)
         reusable = not isinstance(resource, CustomResource) and all(
             plugin.repeatable or plugin.concerns_alike(action.operation, resource, subresource) for plugin in plugins
         )
@@ -102,13 +116,58 @@ class Stages:
         mirrored = self._commits.mirrors(stored)
         validated = resource if isinstance(resource, CustomResource) else stored
         follows = action.operation is Operation.UPDATE and not has_webhook(case)
-        ways = own, kept
-        return Plan(resource, stored, form, validated, plugins, steps, alike, *ways, self._auditors, mirrored, follows)
+        return Plan(
+            resource, stored, form, validated, bool(plugins), steps, alike, own, kept, self._auditors, mirrored, follows
+        )
+
+    def _list_stages(self, case: Case) -> tuple[Stage, ...]:
+        """All stages in their order, each with whether it applies to the writes of ``case``."""
+        action, plugins = case.action, case.plugins
+        mutators = case.select_plugins(mutates=True, outside=False)
+        external_mutators = case.select_plugins(mutates=True, outside=True)
+        validators = case.select_plugins(mutates=False, outside=False)
+        external_validators = case.select_plugins(mutates=False, outside=True)
+        is_custom, is_converted = isinstance(case.resource, CustomResource), has_webhook(case)
+        is_claim = is_claim_status(case.resource, case.subresource)
+        return (
+            Stage(self.requested_version),
+            Stage(self.requested_version_outside, is_converted, needs_old_object_converted),
+            Stage(self.verb, action.verb is not None),
+            Stage(partial(_run_plugins, mutators), bool(mutators)),
+            Stage(
+                partial(self.mutating_outside, external_mutators),
+                bool(external_mutators),
+                partial(is_any_plugin_concerned, external_mutators),
+            ),
+            Stage(partial(self.mutating_plugins_again, mutators), case.repeats),
+            Stage(partial(self.mutating_outside_again, plugins), case.reinvokes, partial(needs_reinvocation, plugins)),
+            Stage(self.fold, action.fold is not None),
+            Stage(self.prepare, action.prepares),
+            Stage(self.stored_version, action.encodes and case.has_form),
+            Stage(self.claim_permissions_outside, is_claim, self.claim_permissions_wait),
+            Stage(self.claim_permissions, is_claim),
+            Stage(validate, action.prepares and not is_custom),
+            Stage(self.schema_in_slices, action.prepares and is_custom, takes_long),
+            Stage(
+                partial(self.validated_versions, plugins),
+                is_converted,
+                partial(needs_policy_versions_converted, plugins),
+            ),
+            Stage(partial(_run_plugins, validators), bool(validators)),
+            Stage(
+                partial(_run_external_plugins, external_validators),
+                bool(external_validators),
+                partial(is_any_plugin_concerned, external_validators),
+            ),
+            Stage(self.stored_custom, action.encodes and case.is_rewritten),
+            Stage(self.stored_version_outside, action.encodes and is_converted, needs_new_object_converted),
+            Stage(set_change, action.encodes),
+        )
 
     # How a write is led through its stages
 
     def advance(self, write: Write) -> bool:
-        """Run the write's next ``PLAIN`` stages. Returns False at a stage that has to wait for an external service.
+        """Run the write's next stages. Returns False at a stage that has to wait for an external service.
 
         Raises ``StatusError``.
         """
@@ -124,7 +183,10 @@ class Stages:
 
     async def ask_outside(self, write: Write) -> None:
         """Run the stage that waits outside, at which ``advance`` stopped. Raises ``StatusError``."""
-        await write.plan.steps[write.stage][1](write)
+        _, run = write.plan.steps[write.stage]
+        pending = run(write)
+        assert pending is not None, "a stage with a wait condition is a coroutine function"
+        await pending
         write.stage += 1
 
     async def admitted(self, call: Call, action: Action) -> Object:
@@ -155,7 +217,7 @@ class Stages:
         if isinstance(plan.resource, CustomResource) and plan.resource.webhook is not None:
             write.old = self._converter.kept(plan.resource, current)
             return
-        if action.glances and not plan.plugins:
+        if action.glances and not plan.has_plugins:
             write.old = self._known.glance(current)
             return
         write.old = self._known.decode(current)
@@ -171,25 +233,20 @@ class Stages:
         assert write.action.verb is not None
         write.new = write.action.verb(write.call, write.old, self._kinds)
 
-    def mutating_plugins(self, write: Write) -> None:
-        for plugin in write.plan.plugins:
-            if plugin.mutates and not plugin.outside:
-                plugin.run(write)
-
-    async def mutating_outside(self, write: Write) -> None:
+    async def mutating_outside(self, plugins: Sequence[Plugin], write: Write) -> None:
         before = deep(write.new)
-        await _ask(write, mutates=True)
+        await _run_external_plugins(plugins, write)
         write.reinvokes = write.reinvokes or write.new != before
 
-    def mutating_plugins_again(self, write: Write) -> None:
+    def mutating_plugins_again(self, plugins: Sequence[Plugin], write: Write) -> None:
         """Apply defaults to what a webhook or a policy changed, and run the built-in mutating plugins again."""
         if write.reinvokes:
             if write.new is not None and not write.call.subresource:
                 rules_of(write.resource).default(write.new)
-            self.mutating_plugins(write)
+            _run_plugins(plugins, write)
 
-    async def mutating_outside_again(self, write: Write) -> None:
-        for plugin in write.plan.plugins:
+    async def mutating_outside_again(self, plugins: Sequence[Plugin], write: Write) -> None:
+        for plugin in plugins:
             if runs_again(plugin, write):
                 await plugin.run(write)
 
@@ -245,6 +302,7 @@ class Stages:
         """From this stage on, ``old`` and ``new`` are in the storage version."""
         plan = write.plan
         assert write.new is not None
+        assert plan.form is not None
         write.new = plan.form.write(write.new)
         its = rules_of(plan.stored)
         if write.old is None and its.has_status:
@@ -266,9 +324,6 @@ class Stages:
         """Refuse the changes of a ResourceClaim's status that the caller may not make, with its other errors."""
         if refused := self._guards.claim_status.errors(write):
             validate(write, refused)
-
-    def schema(self, write: Write) -> None:
-        validate(write)
 
     async def schema_in_slices(self, write: Write) -> None:
         async with self._validating:
@@ -295,27 +350,21 @@ class Stages:
         assert write.new is not None
         write.new = (await self._converter.convert(stored, [write.new]))[0]
 
-    async def validated_versions(self, write: Write) -> None:
-        await prepare(self._converter, write, validated_resources(write))
-
-    def validating_plugins(self, write: Write) -> None:
-        for plugin in write.plan.plugins:
-            if not plugin.mutates and not plugin.outside:
-                plugin.run(write)
-
-    async def validating_outside(self, write: Write) -> None:
-        await _ask(write, mutates=False)
-
-    def change(self, write: Write) -> None:
-        set_change(write)
+    async def validated_versions(self, plugins: Sequence[Plugin], write: Write) -> None:
+        await prepare(self._converter, write, validated_resources(plugins, write))
 
 
 def _is_converted(write: Write) -> bool:
     return isinstance(write.resource, CustomResource) and write.resource.webhook is not None
 
 
-async def _ask(write: Write, *, mutates: bool) -> None:
-    """Run the plugins that call external services. A dry run skips plugins with side effects."""
-    for plugin in write.plan.plugins:
-        if plugin.outside and plugin.mutates is mutates and not (plugin.side_effects and write.call.options.dry_run):
+def _run_plugins(plugins: Sequence[Plugin], write: Write) -> None:
+    for plugin in plugins:
+        plugin.run(write)
+
+
+async def _run_external_plugins(plugins: Sequence[Plugin], write: Write) -> None:
+    """Run plugins that call external services. A dry run skips plugins with side effects."""
+    for plugin in plugins:
+        if not (plugin.side_effects and write.call.options.dry_run):
             await plugin.run(write)

@@ -1,11 +1,11 @@
-"""``Write``, the state of a write from its request to its commit, and ``Action``, which describes a kind of write."""
+"""``Write``, the state of a write from its request to its commit; ``Action`` and ``Plan`` describe a kind of write."""
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from enum import StrEnum
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Protocol, TypeVar
 
 import msgspec
 
@@ -14,7 +14,11 @@ from orchestrator.api.custom.catalog import Catalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Encoded, Object
+from orchestrator.apiserver.admission.matching.reinvocation import Invoked
 from orchestrator.apiserver.call import Call, failure
+from orchestrator.apiserver.versions import Form
+from orchestrator.apiserver.writes.cache_keys import Alike, Seen
+from orchestrator.apiserver.writes.pieces import Step
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import AFTER, Change, Value
 
@@ -56,6 +60,44 @@ class Action(msgspec.Struct, frozen=True, gc=False):
     """``fold`` needs only what ``Known.glance`` decodes of the current object."""
 
 
+class Plan(msgspec.Struct, frozen=True, eq=False):
+    """The stages that apply to one verb of one resource."""
+
+    resource: Resource
+    stored: Resource
+    """The resource in the version in which its objects are stored."""
+    form: Form | None
+    """Converts between the requested and the stored version; None if they are the same, or if a webhook converts."""
+    checked: Resource
+    """The resource whose rules validate the object: a custom kind's in the requested version, else the stored one."""
+    has_plugins: bool
+    """Whether any admission plugin handles these writes."""
+    steps: tuple[tuple[WaitCondition | None, StageFunction], ...]
+    """The stages before quota and commit, in order: each stage's wait condition (None: never waits) and function."""
+    alike: Alike | None
+    """The fields in which equal writes differ (``cache.ALIKE``); None if results are not reused."""
+    own: tuple[Step, ...]
+    """The paths in ``alike.texts``, compiled for ``take_out``."""
+    kept: tuple[Step, ...]
+    """The paths in ``alike.kept``, compiled for ``take_out``."""
+    auditors: tuple[Auditor, ...]
+    mirrored: bool
+    """Whether the server keeps decoded copies of the kind (``Mirror``)."""
+    follows: bool
+    """Whether a write may be made from the result of another one that is committed with it."""
+
+
+class ResponseCollector(Protocol):
+    """The part of ``Answers`` that a write uses, which does not depend on the type of the reply."""
+
+    responses: list[Response]
+    trace: Trace | None
+
+    def release_slot(self) -> None: ...
+
+    def put(self, position: int, response: Response) -> None: ...
+
+
 class Write(msgspec.Struct, gc=False, eq=False):
     """One write. Its stages (``stages``) fill the fields, about in the order in which they stand here.
 
@@ -64,14 +106,14 @@ class Write(msgspec.Struct, gc=False, eq=False):
 
     call: Call
     action: Action
-    plan: Any
-    """The stages that apply to this write (``plan.Plan``)."""
+    plan: Plan
+    """The stages that apply to this write."""
     key: str
     """Its key in the store; it ends with a slash while the name is yet to be generated."""
     held: str = ""
     """The key that the write holds in the queue: the value of ``key`` when the write entered it."""
-    answers: Any = None
-    """The ``Answers`` that its response goes to, at ``position``."""
+    answers: ResponseCollector | None = None
+    """The ``Answers`` that its response goes to, at ``position``. None until the write enters the queue."""
     position: int = 0
     actor: str = ""
     """The path of the actor that asks, where the trace of the message does not name it."""
@@ -92,10 +134,10 @@ class Write(msgspec.Struct, gc=False, eq=False):
     """The object that admission sees; from the stage ``stored_version`` on, the object as it is stored."""
     reinvokes: bool = False
     """Whether a mutating webhook or policy changed ``new``, so that the mutating plugins run a second time."""
-    invoked: Any = None
-    """The mutating webhooks that were called (``admission.matching.reinvocation.Invoked``)."""
-    policies: Any = None
-    """The mutating policies that were run, also as an ``Invoked``."""
+    invoked: Invoked | None = None
+    """The mutating webhooks that were called."""
+    policies: Invoked | None = None
+    """The mutating policies that were run."""
     annotations: dict[str, str] | None = None
     """What admission adds to the audit record of the request."""
     generated: bool = False
@@ -119,7 +161,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
     marked: Encoded | None = None
     """For a pod that is removed immediately: the pod with a deletionTimestamp, which is committed first so that
     watchers see it. The write then starts again to remove the pod."""
-    seen: Any = None
+    seen: Seen | None = None
     """The write's key and per-object strings for ``cache.EqualWrites``; None if the cache does not apply."""
 
     @property
@@ -145,6 +187,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
 
     @property
     def unanswered(self) -> bool:
+        assert self.answers is not None
         return self.answers.responses[self.position] is None
 
     @property
@@ -196,6 +239,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
             self.give_back()
         for auditor in self.plan.auditors:
             auditor(self, response)
+        assert self.answers is not None
         self.answers.put(self.position, response)
 
     def refuse(self, error: errors.StatusError) -> None:
@@ -208,6 +252,10 @@ Submit = Callable[[Call, Action], Awaitable[Response]]
 """Performs an additional write while a request is served: ``Requests.submit``."""
 
 
+StageFunction = Callable[[Write], Awaitable[None] | None]
+"""Runs one stage for a write. A stage with a ``WaitCondition`` is a coroutine function."""
+WaitCondition = Callable[[Write], bool]
+"""Says whether a write has to wait at a stage, for example for a webhook. If not, the stage is skipped."""
 Auditor = Callable[[Write, Response], None]
 """Called with each write when it is answered, refused ones included."""
 

@@ -32,9 +32,7 @@ class Mutating:
     def run(self, write: Write) -> None:
         """The second run for a write evaluates only the policies that are due. Raises ``StatusError``."""
         first = write.policies is None
-        if first:
-            write.policies = Invoked()
-        invoked: Invoked = write.policies
+        invoked = write.policies = write.policies or Invoked()
         if not first:
             invoked.compare(write.new)
         denials: list[Denial] = []

@@ -38,7 +38,7 @@ class Mutating:
 
     def again(self, write: Write) -> bool:
         """Whether a webhook has to run a second time."""
-        invoked: Invoked | None = write.invoked
+        invoked = write.invoked
         if invoked is None:
             return False
         invoked.compare(write.new)
@@ -47,9 +47,7 @@ class Mutating:
     async def run(self, write: Write) -> None:
         """The second run for a write calls only the webhooks that are due."""
         first = write.invoked is None
-        if first:
-            write.invoked = Invoked()
-        invoked: Invoked = write.invoked
+        invoked = write.invoked = write.invoked or Invoked()
         for each in self._selection.covering(MUTATING, write):
             key = each.webhook.configuration, each.webhook.name
             await self._selection.prepare(write, [each])
