@@ -259,7 +259,7 @@ class ApiServer(Actor):
             client, converter, mirror, self._kinds, authorizer, context.random, lambda: stages.forget_plans()
         )
         policies = Policies(mirror, self._kinds, authorizer, lambda: stages.forget_plans())
-        dynamic = (*policies.plugins(config.admission), *webhooks.plugins(config.admission))
+        dynamic = [plugin for plugin in (*policies.plugins, *webhooks.plugins) if plugin.name in config.admission]
         plugins = (*built_in(mirror, storage, config, authorizer), *dynamic, *self._plugins)
         if config.audit is not None:
             from orchestrator.apiserver.audit.audit import Audit

@@ -12,10 +12,10 @@ from orchestrator.api.custom.catalog import Catalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.matching.constraints import Constraints, Coverage
-from orchestrator.apiserver.admission.matching.rules import REVIEWS, equivalents_of
+from orchestrator.apiserver.admission.matching.index import GROUP, CoverageIndex
+from orchestrator.apiserver.admission.matching.rules import REVIEWS
 from orchestrator.apiserver.mirror import Mirror
 
-GROUP = "admissionregistration.k8s.io"
 EXEMPT = {
     (GROUP, "mutatingadmissionpolicies"),
     (GROUP, "mutatingadmissionpolicybindings"),
@@ -95,16 +95,11 @@ class Candidate(msgspec.Struct, frozen=True, eq=False):
     bindings: tuple[tuple[Binding, Coverage], ...]
 
 
-class Configurations:
+class Configurations(CoverageIndex[Phase, Policy, Candidate]):
     """The policies of one server. ``changed`` is called when the set of covered requests may have changed."""
 
     def __init__(self, mirror: Mirror, kinds: Catalog, changed: Callable[[], None]) -> None:
-        self._mirror = mirror
-        self._kinds = kinds
-        self._changed = changed
-        self._generation = kinds.generation
-        self._policies: dict[Phase, tuple[Policy, ...]] = {MUTATING: (), VALIDATING: ()}
-        self._covering: dict[tuple[Phase, str, str, str, str, str], tuple[Candidate, ...]] = {}
+        super().__init__(mirror, kinds, changed)
         for phase in (MUTATING, VALIDATING):
             for plural in phase:
                 mirror.listen(GROUP, plural, self._listener(phase))
@@ -114,61 +109,47 @@ class Configurations:
         def listen(key: str, before: Object | None, after: Object | None) -> None:
             if before is not None and after is not None and before.get("spec") == after.get("spec"):
                 return  # only metadata or the status changed
-            self._policies[phase] = tuple(self._bound(phase))
-            self._covering.clear()
+            self._replace_entries(phase, self._bound(phase))
             self._mirror_parameters()
-            self._changed()
 
         return listen
 
     def _bound(self, phase: Phase) -> Iterator[Policy]:
         """The policies that have bindings, by name."""
         bindings: dict[str, list[Binding]] = {}
-        for obj in self._sorted(phase.bindings):
+        for obj in self._list_objects_by_name(phase.bindings):
             bindings.setdefault(obj["spec"].get("policyName") or "", []).append(Binding.of(obj))
-        for obj in self._sorted(phase.policies):
+        for obj in self._list_objects_by_name(phase.policies):
             found = bindings.get(obj["metadata"]["name"])
             if found:
                 yield Policy.of(obj, found)
 
-    def _sorted(self, plural: str) -> list[Object]:
-        return sorted(self._mirror.items(GROUP, plural), key=lambda each: str(each["metadata"]["name"]))
-
     def _mirror_parameters(self) -> None:
         """Mirror each policy's ``paramKind``, because policies are evaluated without reading the store."""
-        for policies in self._policies.values():
+        for policies in self._entries.values():
             for policy in policies:
                 resource = self._kinds.kind(*policy.parameter) if policy.parameter else None
                 if resource is not None and not self._mirror.mirrors(resource.group, resource.plural):
                     self._mirror.add(resource.group, resource.plural)
-                    self._changed()
+                    self._on_change()
 
-    def covering(self, phase: Phase, operation: str, resource: Resource, subresource: str) -> tuple[Candidate, ...]:
-        """The policies whose rules cover the kind of request, by name."""
-        policies = self._policies[phase]
-        if not policies or (resource.group, resource.plural) in EXEMPT:
-            return ()
-        if self._generation != self._kinds.generation:
-            self._covering.clear()
-            self._generation = self._kinds.generation
-        key = phase, operation, resource.group, resource.version, resource.plural, subresource
-        found = self._covering.get(key)
-        if found is None:
-            found = self._covering[key] = tuple(self._candidates(policies, operation, resource, subresource))
-        return found
+    def _is_exempt(self, resource: Resource) -> bool:
+        return (resource.group, resource.plural) in EXEMPT
 
-    def _candidates(
-        self, policies: tuple[Policy, ...], operation: str, resource: Resource, subresource: str
-    ) -> Iterator[Candidate]:
-        others = equivalents_of(self._kinds, resource)
-        for policy in policies:
-            coverage = policy.constraints.narrowed(operation, resource, others, subresource)
-            if coverage is None:
-                continue
-            bindings = tuple(
-                (binding, covered)
-                for binding in policy.bindings
-                if (covered := binding.constraints.narrowed(operation, resource, others, subresource)) is not None
-            )
-            if bindings:
-                yield Candidate(policy, coverage, bindings)
+    def _match_entry(
+        self, entry: Policy, operation: str, resource: Resource, equivalents: Sequence[Resource], subresource: str
+    ) -> Candidate | None:
+        coverage = entry.constraints.narrowed(operation, resource, equivalents, subresource)
+        if coverage is None:
+            return None
+        bindings = tuple(
+            (binding, covered)
+            for binding in entry.bindings
+            if (covered := binding.constraints.narrowed(operation, resource, equivalents, subresource)) is not None
+        )
+        return Candidate(entry, coverage, bindings) if bindings else None
+
+    def _selects_by_labels_only(self, match: Candidate) -> bool:
+        """Selectors read only labels, but rules may depend on the object's name."""
+        coverages = (match.coverage, *(coverage for _, coverage in match.bindings))
+        return not any(coverage.excluded or any(names for names, _ in coverage.resources) for coverage in coverages)

@@ -48,7 +48,9 @@ class Selection:
         if is_admitted(write):
             return
         call = write.call
-        for candidate in self._configurations.covering(phase, operation_of(write), write.resource, call.subresource):
+        for candidate in self._configurations.find_matches(
+            phase, operation_of(write), write.resource, call.subresource
+        ):
             known = self._selected(write, candidate.coverage)
             if known is not None:
                 yield from self._bound(write, candidate, known)

@@ -8,7 +8,7 @@ from __future__ import annotations
 import base64
 import binascii
 import posixpath
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from urllib.parse import urlsplit, urlunsplit
 
 import msgspec
@@ -17,12 +17,12 @@ from orchestrator.api.custom.catalog import Catalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector
-from orchestrator.apiserver.admission.matching.rules import REVIEWS, Rule, covered, equivalents_of
+from orchestrator.apiserver.admission.matching.index import GROUP, CoverageIndex
+from orchestrator.apiserver.admission.matching.rules import REVIEWS, Rule, covered
 from orchestrator.apiserver.admission.matching.selectors import selector_of
 from orchestrator.apiserver.keys import split_key
 from orchestrator.apiserver.mirror import Mirror
 
-GROUP = "admissionregistration.k8s.io"
 MUTATING, VALIDATING = "mutatingwebhookconfigurations", "validatingwebhookconfigurations"
 REVIEW_VERSIONS = ("v1", "v1beta1")
 
@@ -94,50 +94,31 @@ class Invocation(msgspec.Struct, frozen=True, eq=False):
     resource: Resource
 
 
-class Configurations:
+class Configurations(CoverageIndex[str, Webhook, Invocation]):
     """The webhooks of one server. ``changed`` is called when the set of covered requests may have changed."""
 
     def __init__(self, mirror: Mirror, kinds: Catalog, changed: Callable[[], None]) -> None:
-        self._mirror = mirror
-        self._kinds = kinds
-        self._changed = changed
-        self._generation = kinds.generation
-        self._webhooks: dict[str, tuple[Webhook, ...]] = {MUTATING: (), VALIDATING: ()}
-        self._covering: dict[tuple[str, str, str, str, str, str], tuple[Invocation, ...]] = {}
+        super().__init__(mirror, kinds, changed)
         for plural in (MUTATING, VALIDATING):
             mirror.listen(GROUP, plural, self._listen)
 
     def _listen(self, key: str, before: Object | None, after: Object | None) -> None:
         plural = split_key(key)[1]
-        found = sorted(self._mirror.items(GROUP, plural), key=lambda each: str(each["metadata"]["name"]))
-        self._webhooks[plural] = tuple(_webhooks(found))
-        self._covering.clear()
-        self._changed()
+        self._replace_entries(plural, _webhooks(self._list_objects_by_name(plural)))
 
-    def covering(self, plural: str, operation: str, resource: Resource, subresource: str) -> tuple[Invocation, ...]:
-        """The webhooks of ``MUTATING`` or ``VALIDATING`` configurations whose rules cover the request, in order."""
-        webhooks = self._webhooks[plural]
-        if not webhooks or resource.group == GROUP:
-            return ()  # a webhook that could refuse changes of configurations could lock everybody out
-        if (resource.group, resource.plural) in REVIEWS:
-            return ()
-        if self._generation != self._kinds.generation:
-            self._covering.clear()
-            self._generation = self._kinds.generation
-        key = plural, operation, resource.group, resource.version, resource.plural, subresource
-        found = self._covering.get(key)
-        if found is None:
-            found = self._covering[key] = tuple(self._invocations(webhooks, operation, resource, subresource))
-        return found
+    def _is_exempt(self, resource: Resource) -> bool:
+        # A webhook that could refuse changes of configurations could lock everybody out.
+        return resource.group == GROUP or (resource.group, resource.plural) in REVIEWS
 
-    def _invocations(
-        self, webhooks: tuple[Webhook, ...], operation: str, resource: Resource, subresource: str
-    ) -> Iterator[Invocation]:
-        others = equivalents_of(self._kinds, resource)
-        for webhook in webhooks:
-            known = covered(webhook.rules, operation, resource, () if webhook.exact else others, subresource)
-            if known is not None:
-                yield Invocation(webhook, known)
+    def _match_entry(
+        self, entry: Webhook, operation: str, resource: Resource, equivalents: Sequence[Resource], subresource: str
+    ) -> Invocation | None:
+        matched_resource = covered(entry.rules, operation, resource, () if entry.exact else equivalents, subresource)
+        return None if matched_resource is None else Invocation(entry, matched_resource)
+
+    def _selects_by_labels_only(self, match: Invocation) -> bool:
+        """Selectors read only labels, but match conditions may depend on the caller or on the object's name."""
+        return not match.webhook.conditions
 
 
 def _webhooks(configurations: list[Object]) -> Iterator[Webhook]:

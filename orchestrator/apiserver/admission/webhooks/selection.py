@@ -54,7 +54,7 @@ class Selection:
         """The webhooks whose rules cover the write."""
         if is_admitted(write):
             return ()
-        return self._configurations.covering(plural, operation_of(write), write.resource, write.call.subresource)
+        return self._configurations.find_matches(plural, operation_of(write), write.resource, write.call.subresource)
 
     def selects(self, write: Write, invocation: Invocation) -> bool:
         """Raises Forbidden if a match condition fails and the webhook's policy is to refuse then."""
