@@ -267,8 +267,8 @@ def history(value: Any) -> Keeping | None:
     """``off``, or how much of the recorded history to keep: ``{"age": "24h", "size": "1Gi"}``."""
     if value is False or value == "off":  # YAML parses an unquoted ``off`` as False.
         return None
+    from orchestrator.apimachinery.durations import parse_duration_with_days
     from orchestrator.apimachinery.quantity import Quantity, QuantityError
-    from orchestrator.apimachinery.spans import seconds_of
 
     given = expect("history", value, dict)
     unknown = sorted(set(given) - {"age", "size"})
@@ -276,7 +276,7 @@ def history(value: Any) -> Keeping | None:
         raise ConfigError(f"history.{unknown[0]}", "no such setting; there are age, size")
     usual = Keeping()
     try:
-        seconds = seconds_of(str(given["age"])) if "age" in given else usual.seconds
+        seconds = parse_duration_with_days(str(given["age"])) if "age" in given else usual.seconds
         size = Quantity.parse(given["size"]).value() if "size" in given else usual.bytes
     except (ValueError, QuantityError) as error:
         raise ConfigError("history", f"expected an age such as 24h and a size such as 1Gi: {error}") from error

@@ -10,9 +10,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from orchestrator.apimachinery.durations import parse_duration_with_days
 from orchestrator.apimachinery.names import label_key, label_value
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.apimachinery.spans import seconds_of
 from orchestrator.daemon.errors import ConfigError
 from orchestrator.kubelet.pressure import SIGNALS
 from orchestrator.kubelet.settings import (
@@ -172,7 +172,7 @@ def _percent(value: Any) -> int:
 
 
 def _seconds(value: Any) -> float:
-    return 0.0 if str(value) == "0" else seconds_of(str(value))
+    return 0.0 if str(value) == "0" else parse_duration_with_days(str(value))
 
 
 def _quantity(value: Any) -> Quantity:

@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from orchestrator.apimachinery.durations import go_duration
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.gateway.attachment import backend_fault, covers
 from orchestrator.gateway.facts import Facts, reference
@@ -14,8 +15,8 @@ from orchestrator.ingress.table import Backend
 GRPC = "GRPCRoute"
 ANY_NAME = "[^/]+"
 ANY_PATH: Object = {"type": "PathPrefix", "value": "/"}
-SECONDS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 0.001}
-_duration = re.compile(r"(\d+)(h|ms|m|s)").findall
+GATEWAY_DURATION = re.compile(r"([0-9]+(h|ms|m|s))+")
+"""The durations of Gateway API: Go's format without signs, fractions and units below a millisecond."""
 
 
 class Share(NamedTuple):
@@ -162,8 +163,8 @@ def as_http(match: Object) -> Object:
 
 
 def _seconds(text: str | None) -> float:
-    """A duration such as ``1m30s``; 0 for none."""
-    return sum(int(number) * SECONDS[unit] for number, unit in _duration(text or ""))
+    """The seconds of a duration such as ``1m30s``; 0 if the duration is absent or not valid in Gateway API."""
+    return go_duration(text) if text and GATEWAY_DURATION.fullmatch(text) else 0.0
 
 
 def _tests(kind: str, value: str, match: Object, headers: Sequence[Object], query: Sequence[Object]) -> Iterable[Test]:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Any, TypeAlias
 
 import msgspec
 
+from orchestrator.apimachinery.durations import go_duration
 from orchestrator.apimachinery.encoded import Object
 
 CUSTOM_MAX_SCORE = 10
@@ -207,10 +207,10 @@ class DynamicResourcesArgs(Args, frozen=True):
 
 
 def _seconds(duration: str) -> float | None:
-    parts = re.findall(r"(\d+(?:\.\d+)?)(h|ms|m|s)", duration)
-    if not parts or "".join(map("".join, parts)) != duration:
-        return 0.0 if duration == "0" else None
-    return sum(float(number) * {"h": 3600, "m": 60, "s": 1, "ms": 0.001}[unit] for number, unit in parts)
+    try:
+        return go_duration(duration)
+    except ValueError:
+        return None
 
 
 ARGS: dict[str, type[Args]] = {

@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 
 from actors import Ref, Refused
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.spans import seconds_of
+from orchestrator.apimachinery.durations import parse_duration_with_days
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.door_messages import FoundMoment
 from orchestrator.apiserver.storage import STORE_SECONDS, Storage
@@ -80,7 +80,7 @@ def _parsed(text: str, now: float) -> FindMoment:
     if text.isdecimal() and len(text) <= MAX_DIGITS and int(text):
         return FindMoment(revision=int(text))
     try:
-        at = parse_time(text) if text[:4].isdecimal() and text[4:5] == "-" else now - seconds_of(text)
+        at = parse_time(text) if text[:4].isdecimal() and text[4:5] == "-" else now - parse_duration_with_days(text)
     except ValueError:
         raise errors.bad_request(f"{EXPECTED}; found {text!r}") from None
     if at > now:

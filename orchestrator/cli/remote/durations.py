@@ -5,8 +5,9 @@ from __future__ import annotations
 import argparse
 import re
 
-from orchestrator.apimachinery.spans import UNITS, seconds_of
+from orchestrator.apimachinery.durations import parse_duration_with_days
 
+WEEK_SECONDS = 7 * 24 * 3600.0
 MOMENTS = "a revision, 10m, 14:05 or 2026-12-20T14:05:00Z"
 """Examples of the values that ``--at`` accepts. The module ``moments`` parses them."""
 
@@ -16,8 +17,8 @@ def seconds(text: str) -> float:
     if re.fullmatch(r"\d+(\.\d+)?", text):
         return float(text)
     if text.startswith("-"):
-        return 7 * UNITS["d"]
+        return WEEK_SECONDS
     try:
-        return seconds_of(text)
+        return parse_duration_with_days(text)
     except ValueError as error:
         raise argparse.ArgumentTypeError(str(error)) from error

@@ -6,7 +6,7 @@ import re
 from datetime import datetime, timedelta
 from urllib.parse import quote
 
-from orchestrator.apimachinery.spans import seconds_of
+from orchestrator.apimachinery.durations import parse_duration_with_days
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339_micro
 from orchestrator.cli.remote.connection import ApiError, Connection
 from orchestrator.cli.remote.durations import MOMENTS
@@ -29,7 +29,7 @@ def server_form(text: str, now: datetime) -> str:
         if "-" in text:
             at = datetime.fromisoformat(text)
             return rfc3339_micro((at if at.tzinfo else at.replace(tzinfo=now.tzinfo)).timestamp())
-        seconds_of(text)
+        parse_duration_with_days(text)
     except ValueError:
         raise CommandError(f"--at: expected {MOMENTS}, found {text!r}", code=2) from None
     return text

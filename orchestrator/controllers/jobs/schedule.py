@@ -6,7 +6,6 @@ it ends, repeated ones fire twice. If both day of month and day of week are rest
 
 from __future__ import annotations
 
-import re
 from collections import deque
 from collections.abc import Iterator
 from datetime import UTC, datetime, tzinfo
@@ -14,6 +13,8 @@ from functools import lru_cache
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from cronsim import CronSim, CronSimError
+
+from orchestrator.apimachinery.durations import go_duration
 
 DESCRIPTORS = {
     "@yearly": "0 0 1 1 *",
@@ -32,8 +33,6 @@ GAPS = 4
 last run and the one before the next run; the rest are spare."""
 REMEMBERED = 1024
 """Maximum of cached schedules."""
-_UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
-_DURATION = re.compile(r"(\d+\.?\d*|\.\d+)(h|ms|us|µs|ns|m|s)")
 _BOUNDS = ((0, 59), (0, 23), (1, 31), (1, 12), (0, 7))
 _WEEKDAY = 4
 _LAST_WEEKDAY = 6
@@ -125,10 +124,10 @@ def _zone(name: str) -> tzinfo:
 
 def _period(text: str) -> float:
     """Parse a Go duration such as ``1h30m``: whole seconds, at least 1."""
-    pieces = _DURATION.findall(text)
-    if not pieces or "".join(number + unit for number, unit in pieces) != text.strip():
-        raise ScheduleError(f"expected a duration such as 1h30m, found {text!r}")
-    return max(1.0, sum(float(number) * _UNITS[unit] for number, unit in pieces) // 1)
+    try:
+        return max(1.0, go_duration(text.strip()) // 1)
+    except ValueError as error:
+        raise ScheduleError(f"expected a duration such as 1h30m, found {text!r}") from error
 
 
 def _expression(text: str) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta, timezone, tzinfo
 from functools import lru_cache, partial
 from zoneinfo import ZoneInfo
@@ -11,6 +12,7 @@ from zoneinfo import ZoneInfo
 from orchestrator.api.cel.errors import EvaluationError
 from orchestrator.api.cel.library.declaring import Overload, method
 from orchestrator.api.cel.values import NANO, Duration, Timestamp
+from orchestrator.apimachinery.durations import parse_nanoseconds
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _FIRST = int((datetime(1, 1, 1, tzinfo=UTC) - _EPOCH).total_seconds()) * NANO
@@ -18,8 +20,6 @@ _LAST = int((datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC) - _EPOCH).total_seco
 _TIME = re.compile(
     r"(\d{4}-\d\d-\d\d)[Tt ](\d\d:\d\d:\d\d)(?:[.,](\d+))?(?:[Zz]|([+-])(\d\d):(\d\d))", re.ASCII
 ).fullmatch
-_UNITS = {"ns": 1, "us": 1000, "µs": 1000, "μs": 1000, "ms": 10**6, "s": NANO, "m": 60 * NANO, "h": 3600 * NANO}
-_PIECE = re.compile(r"(\d*)(?:\.(\d*))?(ns|us|µs|μs|ms|s|m|h)", re.ASCII)
 
 
 def checked_timestamp(nanos: int) -> Timestamp:
@@ -53,20 +53,11 @@ def parse_date(text: str) -> Timestamp:
 
 def parse_duration(text: str) -> Duration:
     """A duration as ``1h30m``, ``1.5s`` or ``-2ms``. Raises ValueError."""
-    rest = text[text[:1] in ("+", "-") :]
-    if rest == "0":
-        return Duration(0)
-    total = place = 0
-    while place < len(rest):
-        piece = _PIECE.match(rest, place)
-        if piece is None or not (piece[1] or piece[2]):
-            break
-        unit, fraction = _UNITS[piece[3]], piece[2] or ""
-        total += int(piece[1] or "0") * unit + int(fraction or "0") * unit // 10 ** len(fraction)
-        place = piece.end()
-    if not rest or place != len(rest) or total >= 2**63:
-        raise ValueError(f"expected a duration, found {text!r}")
-    return Duration(-total if text[0] == "-" else total)
+    with suppress(ValueError):
+        nanos = parse_nanoseconds(text)
+        if abs(nanos) < 2**63:
+            return Duration(nanos)
+    raise ValueError(f"expected a duration, found {text!r}")
 
 
 def timestamp_text(time: Timestamp) -> str:
