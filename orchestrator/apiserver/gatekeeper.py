@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from actors import Clock
+from orchestrator.apiserver.authentication.sessions import PREFIX, Sessions
 from orchestrator.apiserver.authn import ANONYMOUS, Authenticator, Unauthenticated, groups_of_user
 from orchestrator.apiserver.authorizer import Authorizer
 from orchestrator.apiserver.door_messages import (
@@ -19,7 +20,6 @@ from orchestrator.apiserver.door_messages import (
 )
 from orchestrator.apiserver.rbac import Attributes
 from orchestrator.client.protocol import Identity
-from orchestrator.ui.sessions import PREFIX, Sessions
 
 TOKEN_SECONDS = 10.0
 """How long a valid token is not verified again, as in kube-apiserver. A revoked one may be accepted for that long."""

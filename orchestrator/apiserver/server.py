@@ -26,6 +26,7 @@ from orchestrator.apiserver.admission.webhooks.endpoints import Endpoints
 from orchestrator.apiserver.admission.webhooks.plugins import Webhooks
 from orchestrator.apiserver.aggregation.servers import Servers
 from orchestrator.apiserver.authentication.bootstrap_tokens import BootstrapTokens
+from orchestrator.apiserver.authentication.sessions import Sessions
 from orchestrator.apiserver.authn import Authenticator, TokenReader
 from orchestrator.apiserver.authorizer import Authorizer
 from orchestrator.apiserver.bootstrap.endpoints import Server
@@ -93,7 +94,6 @@ from orchestrator.apiserver.writes.stages import Stages
 from orchestrator.apiserver.writes.write import Auditor
 from orchestrator.client.protocol import ApiRequest, BatchRequest, Response, Verb
 from orchestrator.store.protocol import Changes, Unwatch, Watch, WatchCredit, WatchEnded
-from orchestrator.ui.sessions import Sessions
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.audit.audit import Audit

@@ -39,6 +39,7 @@ from orchestrator.composition.specs import member_spec
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.kubelet.node import KUBELET_PORT
 from orchestrator.kubelet.pod import Pod
+from orchestrator.ui.routes import list_ui_routes
 
 MEASURE_SECONDS = 15.0
 """How long a request for resource usage waits for the figures of all nodes."""
@@ -220,7 +221,7 @@ class Components:
             port=port,
             tls=self._tls,
             report=self._ask_report,
-            replay=self.replay,
+            extra_routes=list_ui_routes(self.replay),
         )
 
     async def replay(self, key: str, node: str, objects: Mapping[str, Sequence[Encoded]]) -> Object:

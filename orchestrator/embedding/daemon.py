@@ -9,7 +9,8 @@ from typing import Any
 from aiohttp import web
 
 from orchestrator.apiserver.http.door import HttpDoor
-from orchestrator.client.protocol import ApiRequest, Identity, Response
+from orchestrator.apiserver.http.routing import Exchange, Handler
+from orchestrator.client.protocol import ApiRequest, Response
 from orchestrator.embedding.errors import TimeIsReal
 from orchestrator.embedding.faulty import FaultyCluster
 from orchestrator.embedding.injection import Faults
@@ -20,10 +21,10 @@ from orchestrator.embedding.switches import Switches
 class DaemonDoor(ServedDoor):
     """Skips fault injection while no fault is in force, except for watches, which can be cut at any time."""
 
-    async def serve(self, request: web.BaseRequest, who: Identity) -> web.StreamResponse:
-        if self._links.sound and "watch" not in request.raw_path:
-            return await HttpDoor.serve(self, request, who)
-        return await super().serve(request, who)
+    async def intercept_request(self, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+        if self._links.sound and "watch" not in exchange.request.raw_path:
+            return await call_next(exchange)
+        return await super().intercept_request(call_next, exchange)
 
     async def ask(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         if self._links.sound:

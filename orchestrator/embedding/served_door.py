@@ -7,6 +7,7 @@ import socket
 import time
 from collections.abc import Callable
 from contextvars import ContextVar
+from functools import partial
 from typing import Any, Protocol
 from urllib.parse import unquote
 
@@ -14,12 +15,12 @@ from aiohttp import web
 
 from actors import Actor, Clock, LoopClock
 from orchestrator.api.schema import Resource
-from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.http.door import STREAMED, HttpDoor, read_body
+from orchestrator.apiserver.http.door import HttpDoor, read_body
 from orchestrator.apiserver.http.paths import resource_path
 from orchestrator.apiserver.http.query import boolean
+from orchestrator.apiserver.http.routing import Access, Exchange, Handler, Middleware, Route
 from orchestrator.apiserver.http.verbs import METHODS
 from orchestrator.apiserver.http.watch_stream import SENT_AS_EVENT, refused_watch
 from orchestrator.apiserver.http.watching import WatchSink
@@ -36,7 +37,7 @@ from orchestrator.embedding.standing import Call
 from orchestrator.store.protocol import Changes
 
 ADVANCE = "/podium/v1/advance"
-STREAMS = (*STREAMED, "proxy")
+STREAMS = ("log", "exec", "attach", "portforward", "proxy")
 """Streaming subresources, whose requests do not go through ``ask``."""
 DECODED: ContextVar[Request | None] = ContextVar("decoded", default=None)
 """The decoded form of the request that the current task answers."""
@@ -143,30 +144,46 @@ class ServedDoor(HttpDoor):
         if not OF_GUEST.get() and isinstance(self._links.clock, VirtualClock):
             self._links.clock.rest(seconds)
 
-    async def serve(self, request: web.BaseRequest, who: Identity) -> web.StreamResponse:
+    def list_routes(self) -> list[Route]:
+        routes = super().list_routes()
+        if self.switches is None:
+            return routes
+        handler = partial(self._serve_control_request, self.switches)
+        return [
+            *(Route(("GET", "POST"), path, handler, Access.PATH_AUTHORIZED) for path in self.switches.paths),
+            *routes,
+        ]
+
+    def list_middleware(self) -> list[Middleware]:
+        return [*super().list_middleware(), Middleware(self.intercept_request, Access.AUTHENTICATED)]
+
+    async def intercept_request(self, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+        """Middleware that paces virtual time by the request, logs the request, and applies the faults in force."""
+        request = exchange.request
         await self._usable.wait()
         if self.switches is not None and request.path in self.switches.paths:  # these routes may advance virtual time
-            return await super().serve(request, who)
+            return await call_next(exchange)
         read = request.path_qs if request.method == "GET" else ""
         polls = self.pace is not None and self.pace.begin(request.protocol, read, time.monotonic())
         self._in_flight += 1
         try:
             # With a rest after each answer, a client that polls quickly would keep time from ever jumping.
-            return await self._serve_client(request, who, rests=not polls)
+            return await self._serve_client(call_next, exchange, rests=not polls)
         finally:
             self._in_flight -= 1
 
-    async def _serve_client(self, request: web.BaseRequest, who: Identity, *, rests: bool) -> web.StreamResponse:
+    async def _serve_client(self, call_next: Handler, exchange: Exchange, *, rests: bool) -> web.StreamResponse:
+        request = exchange.request
         self.requests += 1
         guest = self._is_guest(request.transport)
         OF_GUEST.set(guest)
         if rests:
             self.rest(REQUEST_SECONDS)
-        call = call_of(request, who, None if guest else LoopClock())
+        call = call_of(request, exchange.user, None if guest else LoopClock())
         DECODED.set(None)
         at, code = self.context.clock.monotonic() - self._began, 0
         try:
-            made = await self._through(call, request, who)
+            made = await self._through(call, call_next, exchange)
             code = made.status
             return made
         except StatusError as refused:
@@ -178,19 +195,20 @@ class ServedDoor(HttpDoor):
             if call.requests[0].verb != Verb.WATCH or code >= 400:
                 self.asked.add(at, call, code, DECODED.get())
 
-    async def _through(self, call: Call, request: web.BaseRequest, who: Identity) -> web.StreamResponse:
+    async def _through(self, call: Call, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
         """Answer a request with the faults that are in force."""
+        request = exchange.request
         watches = call.requests[0].verb == Verb.WATCH
         try:
             await self._links.go(call)
             if watches:
                 await self._links.judge(call)
-                return await self._watch(call, request, who)
+                return await self._watch(call, call_next, exchange)
             if call.requests[0].target.subresource in STREAMS:
                 await self._links.judge(call)
             if call.url:  # The request is not for a resource, so it never reaches ``ask``.
-                return await self._links.perform(call, lambda: super(ServedDoor, self).serve(request, who))
-            return await super().serve(request, who)
+                return await self._links.perform(call, lambda: call_next(exchange))
+            return await call_next(exchange)
         except TransportError as lost:
             if request.transport is not None and self._links.faults.of(Outage, call):
                 request.transport.write(TORN_ANSWER)
@@ -201,14 +219,12 @@ class ServedDoor(HttpDoor):
                 return await refused_watch(request, self._view(request), refused.status, self._audit_id())
             raise
 
-    async def _page(self, request: web.BaseRequest, who: Identity) -> web.StreamResponse:
-        if self.switches is None or request.path not in self.switches.paths:
-            return await super()._page(request, who)
+    async def _serve_control_request(self, controls: Routes, exchange: Exchange) -> web.StreamResponse:
+        """Report the state of time and faults (GET), or change that state (POST)."""
+        request = exchange.request
         if request.method == "GET":
-            return web.json_response(self.switches.state())
-        if request.method != "POST":
-            raise errors.method_not_served()
-        answer = await self.switches.turn(request.path, await read_body(request))
+            return web.json_response(controls.state())
+        answer = await controls.turn(request.path, await read_body(request))
         if self.pace is not None:
             self.pace.switched(hold=request.path == ADVANCE)
         return web.json_response(answer)
@@ -226,11 +242,11 @@ class ServedDoor(HttpDoor):
         noticed = (lambda: None) if OF_GUEST.get() else (lambda: self.rest(REACTION_SECONDS))
         return lambda frames: EventSink(WatchSink(frames), lambda: links.lag(kind), noticed)
 
-    async def _watch(self, call: Call, request: web.BaseRequest, who: Identity) -> web.StreamResponse:
+    async def _watch(self, call: Call, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
         """Serve a watch in a task of its own: once that is cancelled, the connection stays open and silent."""
         self.rest(REACTION_SECONDS)
-        serving = asyncio.create_task(super().serve(request, who), name=f"watch of {call.user}")
-        watch = HttpWatch(call, request, serving)
+        serving = asyncio.create_task(call_next(exchange), name=f"watch of {call.user}")
+        watch = HttpWatch(call, exchange.request, serving)
         self._links.opened(watch)
         self.asked.add(self.context.clock.monotonic() - self._began, call, 200, None)
         try:

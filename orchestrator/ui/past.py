@@ -6,18 +6,16 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from aiohttp import web
 
-from actors import Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339_micro
 from orchestrator.apiserver.door_messages import PastChange, PastVersion, ReadHistory, ReadTimeline
 from orchestrator.apiserver.http.paths import resource_path
 from orchestrator.apiserver.http.query import boolean, integer
-from orchestrator.client.protocol import Identity, Target
+from orchestrator.apiserver.http.routing import Exchange
+from orchestrator.client.protocol import Target
 from orchestrator.ui.responses import json_response
 
 HISTORY = "/podium/v1/history"
@@ -27,26 +25,28 @@ MAX_NUMBER = 2**63 - 1
 REQUEST_SECONDS = 60.0
 
 
-async def serve_history(api: Ref[Any], request: web.BaseRequest, who: Identity) -> web.Response:
+async def serve_history(exchange: Exchange) -> web.Response:
     """The versions of the object at ``path``, oldest first. ``status=false`` omits changes of the status alone."""
+    request, who = exchange.request, exchange.user
     status = boolean(request.query.get("status") or "true")
     asked = ReadHistory(who, object_of(request), _limit(request), status, _number(request, "before"))
-    history = await api.ask(asked, REQUEST_SECONDS)
+    history = await exchange.server.api.ask(asked, REQUEST_SECONDS)
     if history.status is not None:
         raise errors.from_status(history.status)
     versions = [version_of(one) for one in history.versions]
     return json_response({"exists": history.exists, "versions": versions, "next": history.next})
 
 
-async def serve_timeline(api: Ref[Any], request: web.BaseRequest, who: Identity) -> web.Response:
+async def serve_timeline(exchange: Exchange) -> web.Response:
     """The changes in ``namespace`` after revision ``after``, newest first. ``components=false``: only by users."""
+    request, who = exchange.request, exchange.user
     if "system:unauthenticated" in who.groups:
         raise errors.unauthorized()
     namespace, components = request.query.get("namespace", ""), boolean(request.query.get("components") or "true")
     asked = ReadTimeline(
         who, namespace, _number(request, "after"), _number(request, "before"), _limit(request), components
     )
-    timeline = await api.ask(asked, REQUEST_SECONDS)
+    timeline = await exchange.server.api.ask(asked, REQUEST_SECONDS)
     return json_response({"changes": [_change(one) for one in timeline.changes], "next": timeline.next})
 
 

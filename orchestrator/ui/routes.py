@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import TYPE_CHECKING
 
 import orjson
 from aiohttp import web
 
-from actors import Actor, Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.door_messages import MakeLink, OpenSession
-from orchestrator.client.protocol import Identity
+from orchestrator.apiserver.http.routing import ANY_METHOD, READ_METHODS, Access, Exchange, Route
 from orchestrator.ui.pages import FOREVER, HEADERS, ROOT, page
 from orchestrator.ui.past import HISTORY, TIMELINE, serve_history, serve_timeline
 from orchestrator.ui.responses import json_response
 
 if TYPE_CHECKING:
-    from orchestrator.api.custom.catalog import Catalog
     from orchestrator.ui.reasons import Replay
 
 LINKS = "/podium/v1/links"
@@ -31,17 +29,26 @@ MAX_CODE_BYTES = 1024
 REQUEST_SECONDS = 10.0
 
 
-def is_page(path: str) -> bool:
-    return path == ROOT or path.startswith(f"{ROOT}/")
+def list_ui_routes(replay: Replay | None = None) -> list[Route]:
+    """The routes of the web page. ``replay`` explains why a pod has its node.
+
+    The authenticated routes need no RBAC permission of their own: each read uses the caller's permissions.
+    """
+    return [
+        Route(("POST",), SESSION, _open_session, Access.PUBLIC),
+        Route(READ_METHODS, ROOT + "/{path...}", serve_page, Access.PUBLIC),
+        Route(("POST",), LINKS, make_link, Access.AUTHENTICATED),
+        Route(ANY_METHOD, HISTORY, serve_history, Access.AUTHENTICATED),
+        Route(ANY_METHOD, TIMELINE, serve_timeline, Access.AUTHENTICATED),
+        Route(ANY_METHOD, WHY, serve_why, Access.AUTHENTICATED),
+        Route(ANY_METHOD, CHAIN, partial(serve_chain, replay), Access.AUTHENTICATED),
+    ]
 
 
-async def serve_page(actor: Actor, api: Ref[Any], request: web.BaseRequest) -> web.Response:
-    """Answer a request below ``/ui``. None of them is authenticated."""
-    if request.path == SESSION:
-        return await _open_session(api, request)
-    if request.method not in ("GET", "HEAD"):
-        raise errors.method_not_served()
-    found = await actor.context.blocking(page, request.path)
+async def serve_page(exchange: Exchange) -> web.Response:
+    """Serve a file of the web page."""
+    request = exchange.request
+    found = await exchange.server.actor.context.blocking(page, request.path)
     if found is None:
         return web.Response(status=404, text="404 page not found\n")
     headers = HEADERS | {"ETag": f'"{found.tag}"', "Cache-Control": FOREVER if found.lasting else "no-cache"}
@@ -53,55 +60,40 @@ async def serve_page(actor: Actor, api: Ref[Any], request: web.BaseRequest) -> w
     return web.Response(body=found.body, headers=headers)
 
 
-async def _open_session(api: Ref[Any], request: web.BaseRequest) -> web.Response:
-    if request.method != "POST":
-        raise errors.method_not_served()
-    body = await request.content.read(MAX_CODE_BYTES)
+async def _open_session(exchange: Exchange) -> web.Response:
+    body = await exchange.request.content.read(MAX_CODE_BYTES)
     try:
         asked = orjson.loads(body)
         code, tab = asked["code"], asked.get("tab", "")
     except (orjson.JSONDecodeError, KeyError, TypeError) as wrong:
         raise errors.bad_request('expected {"code": ...}') from wrong
-    opened = await api.ask(OpenSession(str(code), str(tab)), REQUEST_SECONDS)
+    opened = await exchange.server.api.ask(OpenSession(str(code), str(tab)), REQUEST_SECONDS)
     if not opened.token:
         raise errors.unauthorized()
     return json_response({"token": opened.token, "user": opened.user, "expires": opened.expires})
 
 
-def is_own(path: str) -> bool:
-    """Whether ``serve_own`` answers requests to this path."""
-    return path in OWN
-
-
-async def serve_own(api: Ref[Any], request: web.BaseRequest, who: Identity) -> web.Response:
-    """Answer a request to one of the routes that need no RBAC permission of their own."""
-    return await OWN[request.path](api, request, who)
-
-
-async def serve_why(
-    api: Ref[Any], request: web.BaseRequest, who: Identity, kinds: Catalog, replay: Replay | None
-) -> web.Response:
-    """Answer ``WHY`` or ``CHAIN``. Every read of the diagnosis uses the caller's identity and permissions."""
+async def serve_why(exchange: Exchange) -> web.Response:
+    """Serve the root cause of an object's state."""
     from orchestrator.ui.reads import asked_about
-    from orchestrator.ui.reasons import reason, story
+    from orchestrator.ui.reasons import reason
 
-    asked = asked_about(request, kinds)
-    return json_response(await (reason(api, who, asked) if request.path == WHY else story(api, who, asked, replay)))
+    subject = asked_about(exchange.request, await exchange.server.definitions.current())
+    return json_response(await reason(exchange.server.api, exchange.user, subject))
 
 
-async def make_link(api: Ref[Any], request: web.BaseRequest, who: Identity) -> web.Response:
-    """Every authenticated caller may log in to the page as itself."""
-    if request.method != "POST":
-        raise errors.method_not_served()
-    if "system:unauthenticated" in who.groups:
+async def serve_chain(replay: Replay | None, exchange: Exchange) -> web.Response:
+    """Serve the chain of writes that led to an object's state."""
+    from orchestrator.ui.reads import asked_about
+    from orchestrator.ui.reasons import story
+
+    subject = asked_about(exchange.request, await exchange.server.definitions.current())
+    return json_response(await story(exchange.server.api, exchange.user, subject, replay))
+
+
+async def make_link(exchange: Exchange) -> web.Response:
+    """Issue a login link. Every authenticated caller may log in to the page as itself."""
+    if "system:unauthenticated" in exchange.user.groups:
         raise errors.unauthorized()
-    made = await api.ask(MakeLink(who), REQUEST_SECONDS)
-    return json_response({"path": f"{ROOT}/#login={made.code}", "user": who.user})
-
-
-OWN: dict[str, Callable[[Ref[Any], web.BaseRequest, Identity], Awaitable[web.Response]]] = {
-    LINKS: make_link,
-    HISTORY: serve_history,
-    TIMELINE: serve_timeline,
-}
-"""Routes that check the caller's rights themselves."""
+    link = await exchange.server.api.ask(MakeLink(exchange.user), REQUEST_SECONDS)
+    return json_response({"path": f"{ROOT}/#login={link.code}", "user": exchange.user.user})

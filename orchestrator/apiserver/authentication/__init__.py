@@ -5,5 +5,6 @@
 | ``bootstrap_tokens`` | tokens in Secrets, by which new nodes ask for their certificate |
 | ``configuration`` | reads an ``AuthenticationConfiguration`` |
 | ``issuer``, ``claims`` | tokens of OpenID Connect issuers, and the users that their claims describe |
+| ``sessions`` | login links and session tokens of the web page |
 | ``webhook`` | tokens that a service outside knows |
 """

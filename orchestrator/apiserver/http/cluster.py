@@ -9,16 +9,14 @@ from __future__ import annotations
 import orjson
 from aiohttp import web
 
-from orchestrator.apimachinery import errors
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.client.joining import CLUSTER, Cluster
+from orchestrator.apiserver.http.routing import Exchange
+from orchestrator.client.joining import Cluster
 from orchestrator.version import __version__
 
 
-def serve_cluster(config: ServerConfig, request: web.BaseRequest) -> web.Response:
-    if request.method not in ("GET", "HEAD"):
-        raise errors.method_not_served()
-    return web.Response(body=orjson.dumps(document(config)), content_type="application/json")
+async def serve_cluster(exchange: Exchange) -> web.Response:
+    return web.Response(body=orjson.dumps(document(exchange.server.config)), content_type="application/json")
 
 
 def document(config: ServerConfig) -> dict[str, str]:
@@ -30,7 +28,3 @@ def document(config: ServerConfig) -> dict[str, str]:
         domain=config.cluster_domain,
         version=__version__,
     ).document()
-
-
-def is_cluster(path: str) -> bool:
-    return path == CLUSTER

@@ -9,16 +9,14 @@ from __future__ import annotations
 import asyncio
 import socket
 import ssl
-from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any
-from urllib.parse import quote as url_quote
-from urllib.parse import unquote
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
+from typing import Any
 
 import msgspec
-import orjson
 from aiohttp import web
 
-from actors import Actor, ActorError, AskTimeout, Exit, Ref
+from actors import Actor, Exit, Ref
 from orchestrator.api.apiregistration import REPLACEABLE
 from orchestrator.api.custom.definition import CUSTOM_PATCH_TYPES, CustomResource
 from orchestrator.api.schema import Resource
@@ -26,75 +24,91 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.door_messages import (
-    Authorize,
-    Fetch,
-    FindBackend,
-    FindServer,
-    FoundMoment,
-    Locate,
-)
-from orchestrator.apiserver.http.answers import FLOW_HEADERS, View, answer, document_answer, status_answer
+from orchestrator.apiserver.door_messages import FoundMoment
+from orchestrator.apiserver.http.aggregated import forward_if_aggregated
+from orchestrator.apiserver.http.answers import View, answer
 from orchestrator.apiserver.http.binary import has_protobuf
 from orchestrator.apiserver.http.bodies import MAX_BODY_BYTES, Body, encode_body, encode_patch, patch_type
 from orchestrator.apiserver.http.closing import Server, abort_silent, stop_accepting
-from orchestrator.apiserver.http.cluster import is_cluster, serve_cluster
-from orchestrator.apiserver.http.deadline import REQUEST_SECONDS, timeout_seconds
+from orchestrator.apiserver.http.cluster import serve_cluster
+from orchestrator.apiserver.http.deadline import timeout_seconds
 from orchestrator.apiserver.http.definitions import Definitions
 from orchestrator.apiserver.http.deprecations import deprecation_of
 from orchestrator.apiserver.http.identity import Callers
 from orchestrator.apiserver.http.jsoncache import JsonCache
 from orchestrator.apiserver.http.listcache import Entry, ListCache
-from orchestrator.apiserver.http.measures import Requests, actor_lines, level_lines
-from orchestrator.apiserver.http.negotiation import JSON, PROTOBUF, YAML, MediaType, choose
-from orchestrator.apiserver.http.past import AT, check, serve_past
-from orchestrator.apiserver.http.paths import ResourcePath, resource_path
-from orchestrator.apiserver.http.plain import (
-    METRICS_TEXT,
-    Document,
-    health_document,
-    health_metrics,
-    is_health,
-    plain_document,
-    process_metrics,
-    respond,
+from orchestrator.apiserver.http.measures import Requests
+from orchestrator.apiserver.http.middleware import (
+    add_default_headers,
+    audit_request,
+    authenticate_caller,
+    authorize_path,
+    convert_errors,
 )
-from orchestrator.apiserver.http.query import boolean, default_manager, options_of
-from orchestrator.apiserver.http.verbs import OPTIONS_OF, PROXIED, body_kind, verb_of
-from orchestrator.apiserver.http.visit import CLIENT_GONE, CURRENT, Visit, begin, followed, start
+from orchestrator.apiserver.http.negotiation import JSON, PROTOBUF, YAML, choose
+from orchestrator.apiserver.http.nonresource import (
+    ApiDocuments,
+    make_not_found_response,
+    serve_health,
+    serve_health_metrics,
+    serve_key_set,
+    serve_metrics,
+    serve_openid_configuration,
+    serve_status_report,
+    wants_indented_json,
+)
+from orchestrator.apiserver.http.past import AT, check, serve_past
+from orchestrator.apiserver.http.paths import ResourcePath
+from orchestrator.apiserver.http.query import default_manager, options_of
+from orchestrator.apiserver.http.routing import (
+    ANY_METHOD,
+    CORE_RESOURCES,
+    GROUP_RESOURCES,
+    READ_METHODS,
+    Access,
+    Exchange,
+    Middleware,
+    Route,
+    Router,
+    ServerState,
+)
+from orchestrator.apiserver.http.verbs import OPTIONS_OF, body_kind, verb_of
+from orchestrator.apiserver.http.visit import CURRENT
 from orchestrator.apiserver.http.watch_stream import stream_watch
 from orchestrator.apiserver.http.watching import WatchForm, WatchSink
-from orchestrator.apiserver.kubelets.paths import serve_kubelet
-from orchestrator.apiserver.streaming.forward import forward
-from orchestrator.apiserver.streaming.logs import stream_log
-from orchestrator.apiserver.streaming.ports import stream_ports
-from orchestrator.apiserver.streaming.program import connect_options
-from orchestrator.apiserver.streaming.remote import stream_remote
-from orchestrator.client.protocol import ApiRequest, Identity, Options, PatchType, Request, Response, Target, Verb
-from orchestrator.forwarding.headers import upgrade_of
-from orchestrator.ui.routes import CHAIN, WHY, is_own, is_page, serve_own, serve_page, serve_why
-
-if TYPE_CHECKING:
-    from orchestrator.apiserver.aggregation.openapi import Descriptions
-    from orchestrator.ui.reasons import Replay
+from orchestrator.apiserver.streaming.routes import STREAMING_ROUTES
+from orchestrator.client.joining import CLUSTER
+from orchestrator.client.protocol import ApiRequest, Options, PatchType, Request, Response, Verb
 
 REPORT_PATH = "/podium/v1/status"
 """Serves the output of ``podium status``, to callers with access to this path. Not part of the Kubernetes API."""
+OPENID_PATH = "/.well-known/openid-configuration"
 STOP_SECONDS = 2.0
 """How long open requests may still run when the actor stops."""
 MAX_LINE_BYTES = 1024 * 1024
 """The maximum length of a request line (Go's default). The command of an exec is in its query."""
-BROWSERS = ("curl", "Wget", "Mozilla")
-DEFAULT_VIEW = View(MediaType(JSON))
-PRETTY_VIEW = View(MediaType(JSON), pretty=True)
-"""The format of the error when no requested format is available."""
+DOCUMENT_PATTERNS = (
+    "/",
+    "/version",
+    "/api",
+    "/api/{version}",
+    "/apis",
+    "/apis/{group}",
+    "/apis/{group}/{version}",
+    "/openapi/v2",
+    "/openapi/v3/{path...}",
+    "/{path...}",  # other spellings of these paths, and 404 for an unknown path
+)
 
 
 class HttpDoor(Actor):
-    """``tls`` None: serves plain HTTP. ``port`` 0: listens on a free port, which the attribute ``port`` returns.
+    """The HTTP server of the API. ``list_routes`` is its routing table, and ``list_middleware`` its middleware.
+
+    ``tls`` None: serves plain HTTP. ``port`` 0: listens on a free port, which the attribute ``port`` returns.
 
     ``listener`` is a socket to accept connections from, in place of ``host`` and ``port``; it stays open when the actor
-    stops. ``report`` returns the document for ``podium status``, ``replay`` explains why a pod has its node.
+    stops. ``report`` returns the document for ``podium status``. ``extra_routes`` are served in addition to the
+    API's routes, for example the routes of the web page.
     """
 
     def __init__(
@@ -107,9 +121,9 @@ class HttpDoor(Actor):
         tls: ssl.SSLContext | None = None,
         listener: socket.socket | None = None,
         report: Callable[[], Awaitable[Object]] | None = None,
-        replay: Replay | None = None,
+        extra_routes: Sequence[Route] = (),
     ) -> None:
-        self._replay = replay
+        self._extra_routes = extra_routes
         self._listener = listener
         self._report = report
         self._api = api
@@ -120,7 +134,7 @@ class HttpDoor(Actor):
         self._cache = JsonCache()
         self._lists = ListCache()
         self._requests = Requests()
-        self._descriptions: Descriptions | None = None
+        self._documents = ApiDocuments(lambda: f"{self._host}:{self._port}")
 
     @property
     def port(self) -> int:
@@ -131,6 +145,8 @@ class HttpDoor(Actor):
         self._callers = Callers(self._api, self.context.clock)
         self._definitions = Definitions(self.context, self._api)
         self._streams = self._definitions.streams
+        self._state = ServerState(self, self._api, self._config, self._definitions)
+        self._router = Router(self.list_routes(), self.list_middleware())
         # Cancels the handler when its client disconnects. Otherwise an abandoned watch would run until its timeout.
         self._server = Server(self._handle, access_log=None, handler_cancellation=True, max_line_size=MAX_LINE_BYTES)
         self._runner = web.ServerRunner(self._server, handle_signals=False, shutdown_timeout=STOP_SECONDS)
@@ -154,88 +170,76 @@ class HttpDoor(Actor):
     async def receive(self, message: Any) -> Any:
         return await super().receive(message)
 
-    # Handling of one request
+    # Routing
+
+    def list_routes(self) -> list[Route]:
+        """The routing table. The table is also available before the actor starts."""
+        public, authenticated, authorized = Access.PUBLIC, Access.AUTHENTICATED, Access.PATH_AUTHORIZED
+        serve_document = self._documents.serve_document
+        serve_earlier_state = partial(serve_past, self.resource, partial(authorize_path, serve_document))
+        report_handlers = [] if self._report is None else [partial(serve_status_report, self._report)]
+        return [
+            *self._extra_routes,
+            *STREAMING_ROUTES,
+            Route(ANY_METHOD, CORE_RESOURCES, self._serve_resource, authenticated),
+            Route(ANY_METHOD, GROUP_RESOURCES, self._serve_resource, authenticated),
+            Route(READ_METHODS, CLUSTER, serve_cluster, public),
+            Route(READ_METHODS, AT + "{moment}/{path...}", serve_earlier_state, authenticated),
+            *(Route(ANY_METHOD, REPORT_PATH, handler, authorized) for handler in report_handlers),
+            Route(ANY_METHOD, "/healthz/{check...}", serve_health, authorized, ignores_leading_slashes=True),
+            Route(ANY_METHOD, "/livez/{check...}", serve_health, authorized, ignores_leading_slashes=True),
+            Route(ANY_METHOD, "/readyz/{check...}", serve_health, authorized, ignores_leading_slashes=True),
+            Route(ANY_METHOD, "/metrics", partial(serve_metrics, self._requests), authorized),
+            Route(ANY_METHOD, "/metrics/slis", serve_health_metrics, authorized),
+            Route(ANY_METHOD, "/openid/v1/jwks", serve_key_set, authorized, ignores_trailing_slashes=True),
+            Route(ANY_METHOD, OPENID_PATH, serve_openid_configuration, authorized, ignores_trailing_slashes=True),
+            *(Route(ANY_METHOD, pattern, serve_document, authorized) for pattern in DOCUMENT_PATTERNS),
+        ]
+
+    def list_middleware(self) -> list[Middleware]:
+        """The middleware of the started actor, outermost first."""
+        return [
+            *([] if self._config.audit is None else [Middleware(audit_request)]),
+            Middleware(add_default_headers),
+            Middleware(convert_errors),
+            Middleware(partial(authenticate_caller, self._callers), Access.AUTHENTICATED),
+            Middleware(authorize_path, Access.PATH_AUTHORIZED),
+        ]
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
-        if self._config.audit is None:
-            return await self._served(request, request.headers.get("Audit-Id") or self._audit_id())
-        audit_id = request.headers.get("Audit-Id") or self._audit_id()
-        visit = Visit(request, audit_id, self.context.clock.time())
-        return await followed(visit, self._api, self._served(request, audit_id))
-
-    async def _served(self, request: web.BaseRequest, audit_id: str) -> web.StreamResponse:
-        try:
-            made = await self._answer(request)
-        except errors.StatusError as error:
-            made = status_answer(error.status, PRETTY_VIEW if error.code == 406 else DEFAULT_VIEW)
-        except AskTimeout:
-            made = status_answer(
-                errors.timeout("request did not complete within the allotted timeout").status, DEFAULT_VIEW
-            )
-        except ActorError as gone:
-            made = status_answer(errors.service_unavailable(str(gone)).status, DEFAULT_VIEW)
-        except ConnectionError:
-            return web.Response(status=CLIENT_GONE)
-        except Exception as bug:
-            self.context.log.exception("a request failed at the door", path=request.path)
-            made = status_answer(errors.internal(str(bug)).status, DEFAULT_VIEW)
-        if not made.prepared:
-            made.headers["Cache-Control"] = made.headers.get("Cache-Control", "no-cache, private")
-            made.headers["Audit-Id"] = audit_id
-        return made
+        handler, path = self._router.resolve_path(request.path)
+        return await handler(Exchange(self._state, request, request.headers.get("Audit-Id") or self._audit_id(), path))
 
     def _audit_id(self) -> str:
         text = f"{self.context.random.getrandbits(128):032x}"
         return f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:]}"
 
-    async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
-        if is_page(request.path):
-            return await serve_page(self, self._api, request)
-        if is_cluster(request.path):
-            return serve_cluster(self._config, request)
-        return await self.serve(request, await self._callers.identity(request, REQUEST_SECONDS))
-
-    async def serve(self, request: web.BaseRequest, who: Identity) -> web.StreamResponse:
-        """Answer the request of an authenticated user."""
-        if is_own(request.path):
-            return await serve_own(self._api, request, who)
-        text = unquote(request.path)
-        path = resource_path(text)
-        if path is None:
-            if request.path in (WHY, CHAIN):
-                return await serve_why(self._api, request, who, await self._definitions.current(), self._replay)
-            if request.path.startswith(AT):
-                return await serve_past(self, self._api, request, who)
-            return await self._plain(request, who)
-        if path.target.group in REPLACEABLE and (aggregated := await self._aggregated(request, who, text)):
-            return aggregated
-        return await self.resource(request, who, path)
-
     # Resources
 
+    async def _serve_resource(self, exchange: Exchange) -> web.StreamResponse:
+        path = exchange.resource_path
+        assert path is not None
+        if path.target.group in REPLACEABLE and (response := await forward_if_aggregated(exchange)) is not None:
+            return response
+        return await self.resource(exchange, path)
+
     async def resource(
-        self, request: web.BaseRequest, who: Identity, path: ResourcePath, moment: FoundMoment | None = None
+        self, exchange: Exchange, path: ResourcePath, moment: FoundMoment | None = None
     ) -> web.StreamResponse:
         """Answer a request for a resource; with ``moment``, as it was then."""
-        target = path.target
+        request, who, target = exchange.request, exchange.user, path.target
         resource = await self._definitions.find(target)
         if resource is None:
             if moment is not None:
                 raise errors.no_such_route()
-            aggregated = await self._aggregated(request, who, unquote(request.path))
+            aggregated = await forward_if_aggregated(exchange)
             if aggregated is not None:
                 return aggregated
             if not any(one.group == target.group for one in self._definitions.catalog.served):
-                return nowhere()
+                return make_not_found_response()
             raise errors.no_such_route()
         if moment is not None:
             check(verb_of(request, path, resource), target.group, target.subresource)
-        if target.subresource in STREAMED and target.resource == "pods" and not target.group:
-            with self._streams.held():
-                return await self._stream(request, who, path)
-        if target.subresource == "proxy" and "proxy" in resource.subresources:
-            with self._streams.held():
-                return await self._proxy(request, who, target)
         verb = verb_of(request, path, resource)
         view = self._view(request)
         if view.media.type == PROTOBUF and not has_protobuf(resource, view.media):
@@ -281,9 +285,7 @@ class HttpDoor(Actor):
     def _view(self, request: web.BaseRequest) -> View:
         headers = request.headers
         media = choose(headers.get("Accept", ""))
-        agent = headers.get("User-Agent", "")
-        pretty = request.query.get("pretty")
-        indented = boolean(pretty) if pretty is not None else agent.startswith(BROWSERS)
+        indented = wants_indented_json(request)
         include = request.query.get("includeObject") or "Metadata"
         if media.as_kind == "Table" and include not in ("Metadata", "Object", "None"):
             why = f"includeObject: Invalid value: {quote(include)}: must be 'Metadata', 'Object', 'None', or empty"
@@ -308,162 +310,6 @@ class HttpDoor(Actor):
                 body = encode_body(raw, content_type, body_kind(request.method, path, resource))
         encoded, problems, order = body
         return Request(verb, path.target, encoded, kind, options, problems=problems, order=order)
-
-    async def _stream(self, request: web.BaseRequest, who: Identity, path: ResourcePath) -> web.StreamResponse:
-        """Serve logs, exec, attach or port-forward."""
-        target = path.target
-        verb = "create" if request.method == "POST" else "get"
-        container = request.query.get("container", "")
-        begin(self._api)
-        options = connect_options(request.query, target.subresource)
-        asked = Locate(who, verb, target.namespace, target.name, target.subresource, container, options)
-        located = await self._api.ask(asked, REQUEST_SECONDS)
-        if located.status is not None:
-            raise errors.from_status(located.status)
-        start(self._api, request.headers)
-        if target.subresource == "log":
-            return await stream_log(self, request, located)
-        if target.subresource == "portforward":
-            return await stream_ports(self, request, located)
-        return await stream_remote(self, request, located, target.subresource)
-
-    async def _proxy(self, request: web.BaseRequest, who: Identity, target: Target) -> web.StreamResponse:
-        """Forward the request to a pod, a Service or a kubelet."""
-        verb = PROXIED.get(request.method)
-        path = resource_path(request.path)
-        if verb is None or path is None:
-            raise errors.method_not_served()
-        begin(self._api)
-        found = await self._api.ask(
-            FindBackend(who, verb, target.resource, target.namespace, target.name, path.rest), REQUEST_SECONDS
-        )
-        if found.status is not None:
-            raise errors.from_status(found.status)
-        start(self._api, request.headers)
-        namespace = f"/namespaces/{target.namespace}" if target.namespace else ""
-        prefix = f"/api/v1{namespace}/{target.resource}/{target.name}/proxy"
-        if not path.rest and request.method in ("GET", "HEAD") and not upgrade_of(request.headers):
-            # Relative links of a page need the trailing slash.
-            query = request.rel_url.raw_query_string
-            location = f"{url_quote(prefix)}/{'?' if query else ''}{query}"
-            return web.Response(status=301, headers={"Location": location})
-        if found.node:
-            return await serve_kubelet(self, self._api, request, found, path.rest)
-        return await forward(self, request, found, prefix, path.rest)
-
-    async def _aggregated(self, request: web.BaseRequest, who: Identity, path: str) -> web.StreamResponse | None:
-        """The answer of another API server; None if the path does not belong to one."""
-        await self._definitions.current()
-        if not self._definitions.apis:
-            return None
-        from orchestrator.apiserver.aggregation.forwarding import forward_to, target_of, verb_of
-
-        target = target_of(path)
-        if target is None or (target.group, target.version) not in self._definitions.apis:
-            return None
-        verb = verb_of(request.method, target, watch=boolean(request.query.get("watch", "false")))
-        found = await self._api.ask(FindServer(who, verb, target), REQUEST_SECONDS)
-        if found.status is not None:
-            raise errors.from_status(found.status)
-        with self._streams.held():
-            return await forward_to(self, request, who, found, self._config.front_proxy)
-
-    # Non-resource paths
-
-    async def _metrics(self) -> Document:
-        """Metrics of the process, the requests, the priority levels and the actors."""
-        levels = (await self._api.ask(Fetch("flows"), REQUEST_SECONDS)).body or {}
-        lines = [*self._requests.lines(), *level_lines(levels), *actor_lines(self.context.system.tree()), ""]
-        return Document(process_metrics() + "\n".join(lines).encode(), METRICS_TEXT)
-
-    async def _plain(self, request: web.BaseRequest, who: Identity) -> web.StreamResponse:
-        verb = "get" if request.method == "HEAD" else request.method.lower()
-        seconds = timeout_seconds(request.query.get("timeout", ""))
-        begin(self._api)
-        refused = await self._api.ask(Authorize(who, verb, request.path), seconds)
-        if refused.status is not None:
-            raise errors.from_status(refused.status)
-        made = await self._page(request, who)
-        if refused.flow is not None and not made.prepared:
-            made.headers.update(zip(FLOW_HEADERS, refused.flow, strict=True))
-        return made
-
-    async def _page(self, request: web.BaseRequest, who: Identity) -> web.StreamResponse:
-        """The answer to an authorized request for a path."""
-        view = View(
-            MediaType(JSON), bool(self._view_pretty(request)), "gzip" in request.headers.get("Accept-Encoding", "")
-        )
-        if is_health(request.path):
-            document = health_document(
-                request.path, verbose="verbose" in request.query, ready=await self._ready(request)
-            )
-        elif request.path == "/metrics":
-            document = await self._metrics()
-        elif request.path == "/metrics/slis":
-            document = health_metrics(ready=await self._ready(request))
-        elif request.path == REPORT_PATH and self._report is not None:
-            document = Document(orjson.dumps(await self._report()))
-        elif request.path.rstrip("/") in ISSUER:
-            return await self._issuer(ISSUER[request.path.rstrip("/")])
-        else:
-            accept, address = request.headers.get("Accept", ""), f"{self._host}:{self._port}"
-            aggregated = await self._aggregated(request, who, unquote(request.path))
-            if aggregated is not None:
-                return aggregated
-            found = await self._document(request.path, accept, address)
-            if found is None:
-                return nowhere()
-            document = found
-        return respond(document, view, request.headers.get("If-None-Match", ""))
-
-    async def _document(self, path: str, accept: str, address: str) -> Document | None:
-        """The document at a path. OpenAPI documents are built in a thread, because they would block the event loop."""
-        catalog = await self._definitions.current()
-        if path.startswith("/openapi"):
-            found = await self.context.blocking(plain_document, path, accept, self._config, address, catalog)
-        else:
-            found = plain_document(path, accept, self._config, address, catalog)
-        if not self._definitions.apis:
-            return found
-        from orchestrator.apiserver.aggregation import documents, openapi
-
-        if path.rstrip("/") != openapi.PATH:
-            return documents.with_apis(path, found, list(self._definitions.apis.values()))
-        if self._descriptions is None:
-            self._descriptions = openapi.Descriptions(self.context, self._api, self._config.front_proxy)
-        json = await self.context.blocking(plain_document, path, "", self._config, address, catalog)
-        assert json is not None
-        return await self._descriptions.merged(json, accept, self._definitions.apis.values())
-
-    def _view_pretty(self, request: web.BaseRequest) -> bool:
-        pretty = request.query.get("pretty")
-        return boolean(pretty) if pretty is not None else request.headers.get("User-Agent", "").startswith(BROWSERS)
-
-    async def _ready(self, request: web.BaseRequest) -> bool:
-        if request.path.startswith("/livez"):
-            return True
-        try:
-            return (await self._api.ask(Fetch("ready"))).body is not None
-        except ActorError:
-            return False
-
-    async def _issuer(self, what: str) -> web.Response:
-        body: Object | None = (await self._api.ask(Fetch(what), REQUEST_SECONDS)).body
-        if body is None:
-            raise errors.no_such_route()
-        made = document_answer(200, orjson.dumps(body), DEFAULT_VIEW, {})
-        if what == "jwks":
-            made.headers["Content-Type"] = "application/jwk-set+json"
-        return made
-
-
-STREAMED = frozenset(("log", "exec", "attach", "portforward"))
-ISSUER = {"/openid/v1/jwks": "jwks", "/.well-known/openid-configuration": "openid"}
-
-
-def nowhere() -> web.Response:
-    """404 for an unknown path, in plain text like Go's HTTP server."""
-    return web.Response(status=404, text="404 page not found\n")
 
 
 def with_manager(options: Options, manager: str) -> Options:

@@ -6,6 +6,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping
 
 from actors import Node
+from orchestrator.apiserver.kubelets.exposition import Family, HistogramFamily, Row
 
 BUCKET_SECONDS = (0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.5, 2.0, 3.0, 5.0, 10.0, 30.0, 60.0)
 MAX_SERIES = 2000
@@ -16,6 +17,13 @@ Key = tuple[str, str, str, str, str, int]
 OTHER: Key = ("other", "", "", "", "", 0)
 REQUESTS = "apiserver_request_total"
 SECONDS = "apiserver_request_duration_seconds"
+REQUEST_LABELS = ("verb", "group", "version", "resource", "subresource")
+ACTOR_METRICS = (
+    ("podium_actors", "Number of actors."),
+    ("podium_mailbox_messages", "Number of messages that wait in mailboxes."),
+    ("podium_handled_messages_total", "Number of messages that the current actors have handled."),
+    ("podium_restarts_total", "Number of restarts of the current actors."),
+)
 
 
 class Requests:
@@ -32,63 +40,43 @@ class Requests:
         counts[bisect_left(BUCKET_SECONDS, seconds)] += 1
         counts[-1] += seconds
 
-    def lines(self) -> Iterator[str]:
-        yield f"# TYPE {REQUESTS} counter"
-        for key, counts in self._series.items():
-            yield f"{REQUESTS}{{{_labels(key, code=True)}}} {int(sum(counts[:-1]))}"
-        yield f"# TYPE {SECONDS} histogram"
-        for labels, counts in self._without_code().items():
-            total = 0.0
-            for bound, count in zip((*BUCKET_SECONDS, "+Inf"), counts[:-1], strict=True):
-                total += count
-                yield f'{SECONDS}_bucket{{{labels},le="{bound}"}} {int(total)}'
-            yield f"{SECONDS}_sum{{{labels}}} {counts[-1]:.6f}"
-            yield f"{SECONDS}_count{{{labels}}} {int(total)}"
-
-    def _without_code(self) -> dict[str, list[float]]:
-        found: dict[str, list[float]] = {}
-        for key, counts in self._series.items():
-            labels = _labels(key, code=False)
-            before = found.get(labels)
-            found[labels] = counts if before is None else [a + b for a, b in zip(before, counts, strict=True)]
-        return found
+    def collect_metrics(self) -> tuple[Family, HistogramFamily]:
+        """A snapshot of the request counts by status code, and of the durations summed over all status codes."""
+        request_counts: list[Row] = []
+        durations: dict[tuple[str, ...], list[float]] = {}
+        for (verb, group, version, resource, subresource, code), counts in self._series.items():
+            labels = verb.upper(), group, version, resource, subresource
+            request_counts.append(((*labels, str(code)), sum(counts[:-1])))
+            totals = durations.get(labels) or [0.0] * len(counts)
+            durations[labels] = [total + count for total, count in zip(totals, counts, strict=True)]
+        histograms = [(labels, totals[:-1], round(totals[-1], 6)) for labels, totals in durations.items()]
+        return (
+            Family(REQUESTS, "Number of API requests.", (*REQUEST_LABELS, "code"), request_counts),
+            HistogramFamily(
+                SECONDS, "Duration of API requests in seconds.", REQUEST_LABELS, BUCKET_SECONDS, histograms
+            ),
+        )
 
 
-def _labels(key: Key, *, code: bool) -> str:
-    verb, group, version, resource, subresource, number = key
-    names = [("verb", verb.upper()), ("group", group), ("version", version), ("resource", resource)]
-    names.append(("subresource", subresource))
-    if code:
-        names.append(("code", str(number)))
-    return ",".join(f'{name}="{value}"' for name, value in names)
-
-
-def actor_lines(tree: Node) -> Iterator[str]:
-    """Actors, waiting and handled messages, and restarts, each summed by actor kind to keep the output short."""
-    sums: dict[str, list[int]] = {}
+def collect_actor_metrics(tree: Node) -> Iterator[Family]:
+    """The ``ACTOR_METRICS``, each summed by actor kind to keep the output short."""
+    totals_by_kind: dict[str, list[int]] = {}
     for node in _walk((tree,)):
-        held = sums.setdefault(node.kind, [0, 0, 0, 0])
-        found = node.statistics
-        for position, value in enumerate((1, found.mailbox, found.handled, found.restarts)):
-            held[position] += value
-    names = (
-        ("podium_actors", "gauge"),
-        ("podium_mailbox_messages", "gauge"),
-        ("podium_handled_messages_total", "counter"),
-        ("podium_restarts_total", "counter"),
-    )
-    for position, (name, kind) in enumerate(names):
-        yield f"# TYPE {name} {kind}"
-        for actor, values in sorted(sums.items()):
-            yield f'{name}{{kind="{actor}"}} {values[position]}'
+        totals = totals_by_kind.setdefault(node.kind, [0] * len(ACTOR_METRICS))
+        statistics = node.statistics
+        for position, value in enumerate((1, statistics.mailbox, statistics.handled, statistics.restarts)):
+            totals[position] += value
+    for position, (name, description) in enumerate(ACTOR_METRICS):
+        rows = [((kind,), totals[position]) for kind, totals in sorted(totals_by_kind.items())]
+        yield Family(name, description, ("kind",), rows)
 
 
-def level_lines(levels: Mapping[str, Mapping[str, int]]) -> Iterator[str]:
+def collect_flow_control_metrics(levels: Mapping[str, Mapping[str, int]]) -> Iterator[Family]:
     """The metrics of each priority level, under the names of Kubernetes."""
     for name in next(iter(levels.values()), {}):
-        yield f"# TYPE apiserver_flowcontrol_{name} {'counter' if name.endswith('_total') else 'gauge'}"
-        for level, figures in levels.items():
-            yield f'apiserver_flowcontrol_{name}{{priority_level="{level}"}} {figures[name]}'
+        rows = [((level,), values[name]) for level, values in levels.items()]
+        description = f"API Priority and Fairness: {name.replace('_', ' ')}."
+        yield Family(f"apiserver_flowcontrol_{name}", description, ("priority_level",), rows)
 
 
 def _walk(nodes: Iterable[Node]) -> Iterator[Node]:

@@ -17,6 +17,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.answers import View, document_answer
 from orchestrator.apiserver.http.negotiation import parse_accept
+from orchestrator.apiserver.kubelets.exposition import Family, expose
 
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 METRICS_TEXT = "text/plain; version=0.0.4; charset=utf-8"
@@ -200,11 +201,6 @@ FIXED: dict[str, Callable[[ServerConfig, Catalog], Document]] = {
 }
 
 
-def is_health(path: str) -> bool:
-    first = path.strip("/").split("/")[0]
-    return first in ("healthz", "livez", "readyz")
-
-
 def health_document(path: str, *, verbose: bool, ready: bool) -> Document:
     """``ok``, or with ``verbose`` or after a failure the result of each check. 404 for an unknown check."""
     name, _, check = path.strip("/").partition("/")
@@ -221,13 +217,13 @@ def health_document(path: str, *, verbose: bool, ready: bool) -> Document:
 
 def health_metrics(*, ready: bool) -> Document:
     """``/metrics/slis``: the result of each health check, 1 or 0."""
-    name = "kubernetes_healthcheck"
-    lines = [f"# HELP {name} [STABLE] This metric records the result of all healthchecks.", f"# TYPE {name} gauge"]
-    for kind in ("healthz", "livez", "readyz"):
-        for check in CHECKS:
-            passed = ready or kind == "livez" or check == "ping"
-            lines.append(f'{name}{{name="{check}",type="{kind}"}} {int(passed)}')
-    return Document("\n".join([*lines, ""]).encode(), METRICS_TEXT)
+    rows = [
+        ((check, endpoint), ready or endpoint == "livez" or check == "ping")
+        for endpoint in ("healthz", "livez", "readyz")
+        for check in CHECKS
+    ]
+    description = "[STABLE] This metric records the result of all healthchecks."
+    return Document(expose([Family("kubernetes_healthcheck", description, ("name", "type"), rows)]), METRICS_TEXT)
 
 
 def respond(document: Document, view: View, if_none_match: str) -> web.Response:

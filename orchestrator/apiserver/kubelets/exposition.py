@@ -1,9 +1,13 @@
-"""Writes metrics in the text format of Prometheus."""
+"""A custom collector for prometheus-client, which is imported only when metrics are first requested."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, NamedTuple
+from itertools import accumulate
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from prometheus_client import Metric
 
 NANO = 1e9
 INODES = "container_fs_inodes_total"
@@ -22,7 +26,19 @@ class Family(NamedTuple):
     taken_at: float | None = None
 
 
-def expose(families: Iterable[Family]) -> bytes:
+class HistogramFamily(NamedTuple):
+    """The samples of one histogram."""
+
+    name: str
+    description: str
+    labels: Sequence[str]
+    upper_bounds: Sequence[float]
+    """The upper bound of each bucket except the last, which is infinite."""
+    rows: Iterable[tuple[Sequence[str], Sequence[float], float]]
+    """For each series: the label values, the number of observations in each bucket, and the sum of the observations."""
+
+
+def expose(families: Iterable[Family | HistogramFamily]) -> bytes:
     """Encode the metrics. A name that ends with ``_total`` denotes a counter. Families without samples are left out."""
     from prometheus_client import generate_latest  # deferred: the import takes 25 ms
 
@@ -32,17 +48,33 @@ def expose(families: Iterable[Family]) -> bytes:
 class _Collected:
     """A minimal stand-in for a ``prometheus_client`` registry: it has only ``collect``."""
 
-    def __init__(self, families: Iterable[Family]) -> None:
+    def __init__(self, families: Iterable[Family | HistogramFamily]) -> None:
         self._families = families
 
-    def collect(self) -> Iterator[Any]:
-        from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
-
+    def collect(self) -> Iterator[Metric]:
         for family in self._families:
-            is_counter = family.name.endswith("_total") and family.name != INODES
-            kind = CounterMetricFamily if is_counter else GaugeMetricFamily
-            made: Any = kind(family.name, family.text, labels=family.labels)
-            for labels, value in family.rows:
-                made.add_metric(labels, value, timestamp=family.taken_at)
-            if made.samples:
-                yield made
+            metric = (
+                _build_histogram(family) if isinstance(family, HistogramFamily) else _build_counter_or_gauge(family)
+            )
+            if metric.samples:
+                yield metric
+
+
+def _build_counter_or_gauge(family: Family) -> Metric:
+    from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
+
+    is_counter = family.name.endswith("_total") and family.name != INODES
+    metric = (CounterMetricFamily if is_counter else GaugeMetricFamily)(family.name, family.text, labels=family.labels)
+    for labels, value in family.rows:
+        metric.add_metric(labels, value, timestamp=family.taken_at)
+    return metric
+
+
+def _build_histogram(family: HistogramFamily) -> Metric:
+    from prometheus_client.core import HistogramMetricFamily
+
+    metric = HistogramMetricFamily(family.name, family.description, labels=family.labels)
+    upper_bounds = [*map(str, family.upper_bounds), "+Inf"]
+    for labels, counts, total in family.rows:
+        metric.add_metric(labels, list(zip(upper_bounds, accumulate(counts), strict=True)), total)
+    return metric

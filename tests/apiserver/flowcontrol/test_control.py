@@ -60,8 +60,8 @@ async def test_a_response_names_schema_and_level(api: Desk, path: str) -> None:
             assert answer.headers[HEADERS[0]] not in ("", uids[0])
         async with session.get("/metrics") as answer:
             lines = (await answer.text()).splitlines()
-            assert 'apiserver_flowcontrol_nominal_limit_seats{priority_level="jane"} 24' in lines
-            assert 'apiserver_flowcontrol_dispatched_requests_total{priority_level="jane"} 1' in lines
+            assert 'apiserver_flowcontrol_nominal_limit_seats{priority_level="jane"} 24.0' in lines
+            assert 'apiserver_flowcontrol_dispatched_requests_total{priority_level="jane"} 1.0' in lines
     await api.system.stop_actor(actor)
 
 

@@ -13,6 +13,7 @@ import pytest
 
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.door import STOP_SECONDS, HttpDoor
+from orchestrator.ui.routes import list_ui_routes
 from tests.api.custom.definitions import definition
 from tests.apiserver.desk import Desk, config_map, define, desk
 
@@ -34,7 +35,7 @@ async def door_and_desk() -> AsyncIterator[tuple[aiohttp.ClientSession, Desk]]:
         made: list[HttpDoor] = []
 
         def make() -> HttpDoor:
-            made.append(HttpDoor(api.api, config))
+            made.append(HttpDoor(api.api, config, extra_routes=list_ui_routes()))
             return made[-1]
 
         actor = await api.system.spawn(partial(make), name="door")
@@ -135,9 +136,9 @@ async def test_requests_and_actors_are_counted_in_the_metrics() -> None:
         await fetch(session, "/api/v1/namespaces/default")
         async with session.get("/metrics") as response:
             lines = (await response.text()).splitlines()
-        labels = 'verb="GET",group="",version="v1",resource="namespaces",subresource="",code="200"'
-        assert f"apiserver_request_total{{{labels}}} 1" in lines
-        assert 'podium_actors{kind="ApiServer"} 1' in lines
+        labels = 'code="200",group="",resource="namespaces",subresource="",verb="GET",version="v1"'
+        assert f"apiserver_request_total{{{labels}}} 1.0" in lines
+        assert 'podium_actors{kind="ApiServer"} 1.0' in lines
 
 
 async def test_a_request_line_may_have_hundreds_of_kilobytes() -> None:
@@ -148,7 +149,7 @@ async def test_a_request_line_may_have_hundreds_of_kilobytes() -> None:
 
 async def test_health_checks_are_metrics_too() -> None:
     async with door() as session, session.get("/metrics/slis") as response:
-        assert 'kubernetes_healthcheck{name="etcd",type="readyz"} 1\n' in await response.text()
+        assert 'kubernetes_healthcheck{name="etcd",type="readyz"} 1.0\n' in await response.text()
 
 
 async def test_a_default_of_a_custom_kind_shows_in_objects_that_were_read_before() -> None:

@@ -2,26 +2,32 @@ from __future__ import annotations
 
 from orchestrator.apiserver.http import measures
 from orchestrator.apiserver.http.measures import Requests
+from orchestrator.apiserver.kubelets.exposition import expose
 
 GET = ("get", "apps", "v1", "deployments", "scale")
-LABELS = 'verb="GET",group="apps",version="v1",resource="deployments",subresource="scale"'
+LABELS = 'resource="deployments",subresource="scale",verb="GET",version="v1"'
+
+
+def render_lines(requests: Requests) -> list[str]:
+    return expose(requests.collect_metrics()).decode().splitlines()
 
 
 def test_requests_are_counted_by_code_and_timed_without_it() -> None:
     requests = Requests()
     for code, seconds in ((200, 0.01), (404, 0.3)):
         requests.observe((*GET, code), seconds)
-    lines = list(requests.lines())
-    assert f'apiserver_request_total{{{LABELS},code="404"}} 1' in lines
-    assert f'apiserver_request_duration_seconds_bucket{{{LABELS},le="0.025"}} 1' in lines
-    assert f'apiserver_request_duration_seconds_bucket{{{LABELS},le="+Inf"}} 2' in lines
-    assert f"apiserver_request_duration_seconds_sum{{{LABELS}}} 0.310000" in lines
+    lines = render_lines(requests)
+    assert f'apiserver_request_total{{code="404",group="apps",{LABELS}}} 1.0' in lines
+    assert f'apiserver_request_duration_seconds_bucket{{group="apps",le="0.025",{LABELS}}} 1.0' in lines
+    assert f'apiserver_request_duration_seconds_bucket{{group="apps",le="+Inf",{LABELS}}} 2.0' in lines
+    assert f'apiserver_request_duration_seconds_sum{{group="apps",{LABELS}}} 0.31' in lines
+    assert f'apiserver_request_duration_seconds_count{{group="apps",{LABELS}}} 2.0' in lines
 
 
 def test_series_without_end_become_one() -> None:
     requests = Requests()
     for number in range(measures.MAX_SERIES + 5):
         requests.observe(("get", "", "v1", f"r{number}", "", 200), 1.0)
-    found = [line for line in requests.lines() if line.startswith("apiserver_request_total")]
+    found = [line for line in render_lines(requests) if line.startswith("apiserver_request_total")]
     assert len(found) == measures.MAX_SERIES + 1
-    assert found[-1].endswith(" 5")
+    assert found[-1].endswith(" 5.0")

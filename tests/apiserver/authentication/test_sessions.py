@@ -1,5 +1,11 @@
+from orchestrator.apiserver.authentication.sessions import (
+    ACCOUNT_SESSION_SECONDS,
+    LINK_SECONDS,
+    MAX_LINKS,
+    SESSION_SECONDS,
+    Sessions,
+)
 from orchestrator.client.protocol import Identity
-from orchestrator.ui.sessions import ACCOUNT_SESSION_SECONDS, LINK_SECONDS, MAX_LINKS, SESSION_SECONDS, Sessions
 
 ANN = Identity("ann", ("devs", "system:authenticated"), "u1", {"team": ["red"]})
 NOW = 1_800_000_000.0

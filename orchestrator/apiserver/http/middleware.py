@@ -1,0 +1,74 @@
+"""The middleware of the HTTP server. Each function takes the next handler and the exchange."""
+
+from __future__ import annotations
+
+from aiohttp import web
+
+from actors import ActorError, AskTimeout
+from orchestrator.apimachinery import errors
+from orchestrator.apiserver.door_messages import Authorize
+from orchestrator.apiserver.http.answers import FLOW_HEADERS, View, status_answer
+from orchestrator.apiserver.http.deadline import REQUEST_SECONDS, timeout_seconds
+from orchestrator.apiserver.http.identity import Callers
+from orchestrator.apiserver.http.negotiation import JSON, MediaType
+from orchestrator.apiserver.http.routing import Exchange, Handler
+from orchestrator.apiserver.http.visit import CLIENT_GONE, Visit, begin, followed
+
+DEFAULT_VIEW = View(MediaType(JSON))
+PRETTY_VIEW = View(MediaType(JSON), pretty=True)
+"""The format of the error when no requested format is available."""
+
+
+async def audit_request(call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+    """Record the request and its outcome in the audit log."""
+    server = exchange.server
+    visit = Visit(exchange.request, exchange.audit_id, server.actor.context.clock.time())
+    return await followed(visit, server.api, call_next(exchange))
+
+
+async def add_default_headers(call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+    """Add ``Cache-Control`` and ``Audit-Id``, unless the handler has already sent the headers."""
+    response = await call_next(exchange)
+    if not response.prepared:
+        response.headers.setdefault("Cache-Control", "no-cache, private")
+        response.headers["Audit-Id"] = exchange.audit_id
+    return response
+
+
+async def convert_errors(call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+    """Turn an exception into a response with a ``Status``."""
+    try:
+        return await call_next(exchange)
+    except errors.StatusError as error:
+        return status_answer(error.status, PRETTY_VIEW if error.code == 406 else DEFAULT_VIEW)
+    except AskTimeout:
+        status = errors.timeout("request did not complete within the allotted timeout").status
+    except ActorError as error:
+        status = errors.service_unavailable(str(error)).status
+    except ConnectionError:
+        return web.Response(status=CLIENT_GONE)
+    except Exception as error:
+        exchange.server.actor.context.log.exception("an HTTP request failed", path=exchange.request.path)
+        status = errors.internal(str(error)).status
+    return status_answer(status, DEFAULT_VIEW)
+
+
+async def authenticate_caller(callers: Callers, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+    """Set the identity of the exchange. Raises Unauthorized, or Forbidden for a refused impersonation."""
+    exchange.identity = await callers.identity(exchange.request, REQUEST_SECONDS)
+    return await call_next(exchange)
+
+
+async def authorize_path(call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+    """Authorize the request as a non-resource URL, and name its priority level in the response."""
+    request, api = exchange.request, exchange.server.api
+    verb = "get" if request.method == "HEAD" else request.method.lower()
+    seconds = timeout_seconds(request.query.get("timeout", ""))
+    begin(api)
+    decision = await api.ask(Authorize(exchange.user, verb, request.path), seconds)
+    if decision.status is not None:
+        raise errors.from_status(decision.status)
+    response = await call_next(exchange)
+    if decision.flow is not None and not response.prepared:
+        response.headers.update(zip(FLOW_HEADERS, decision.flow, strict=True))
+    return response

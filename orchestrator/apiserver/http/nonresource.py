@@ -1,0 +1,145 @@
+"""The handlers of non-resource paths: health checks, metrics, the token issuer, discovery and OpenAPI."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING
+
+import orjson
+from aiohttp import web
+
+from actors import ActorError
+from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apiserver.door_messages import Fetch
+from orchestrator.apiserver.http.aggregated import forward_if_aggregated
+from orchestrator.apiserver.http.answers import View, document_answer
+from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
+from orchestrator.apiserver.http.measures import Requests, collect_actor_metrics, collect_flow_control_metrics
+from orchestrator.apiserver.http.middleware import DEFAULT_VIEW
+from orchestrator.apiserver.http.negotiation import JSON, MediaType
+from orchestrator.apiserver.http.plain import (
+    METRICS_TEXT,
+    Document,
+    health_document,
+    health_metrics,
+    plain_document,
+    process_metrics,
+    respond,
+)
+from orchestrator.apiserver.http.query import boolean
+from orchestrator.apiserver.http.routing import Exchange, ServerState
+from orchestrator.apiserver.kubelets.exposition import expose
+
+if TYPE_CHECKING:
+    from orchestrator.apiserver.aggregation.openapi import Descriptions
+
+BROWSERS = ("curl", "Wget", "Mozilla")
+"""The prefixes of the user agents that get indented JSON by default."""
+
+
+async def serve_health(exchange: Exchange) -> web.Response:
+    request = exchange.request
+    ready = request.path.startswith("/livez") or await _check_readiness(exchange.server)
+    return _respond_with_document(
+        request, health_document(request.path, verbose="verbose" in request.query, ready=ready)
+    )
+
+
+async def serve_health_metrics(exchange: Exchange) -> web.Response:
+    return _respond_with_document(exchange.request, health_metrics(ready=await _check_readiness(exchange.server)))
+
+
+async def serve_metrics(requests: Requests, exchange: Exchange) -> web.Response:
+    """Serve the metrics of the process, the requests, the priority levels and the actors."""
+    context = exchange.server.actor.context
+    levels = (await exchange.server.api.ask(Fetch("flows"), REQUEST_SECONDS)).body or {}
+    families = [
+        *requests.collect_metrics(),
+        *collect_flow_control_metrics(levels),
+        *collect_actor_metrics(context.system.tree()),
+    ]
+    body = await context.blocking(expose, families)  # thousands of samples would block the event loop
+    return _respond_with_document(exchange.request, Document(process_metrics() + body, METRICS_TEXT))
+
+
+async def serve_status_report(make_report: Callable[[], Awaitable[Object]], exchange: Exchange) -> web.Response:
+    return _respond_with_document(exchange.request, Document(orjson.dumps(await make_report())))
+
+
+async def serve_openid_configuration(exchange: Exchange) -> web.Response:
+    return await _fetch_issuer_document(exchange.server, "openid")
+
+
+async def serve_key_set(exchange: Exchange) -> web.Response:
+    """Serve the public keys that verify service account tokens."""
+    response = await _fetch_issuer_document(exchange.server, "jwks")
+    response.headers["Content-Type"] = "application/jwk-set+json"
+    return response
+
+
+class ApiDocuments:
+    """Serves the version, discovery and OpenAPI, including the documents of aggregated APIs.
+
+    ``get_address`` returns the server's host and port, which discovery publishes.
+    """
+
+    def __init__(self, get_address: Callable[[], str]) -> None:
+        self._get_address = get_address
+        self._descriptions: Descriptions | None = None
+
+    async def serve_document(self, exchange: Exchange) -> web.StreamResponse:
+        request = exchange.request
+        if (response := await forward_if_aggregated(exchange)) is not None:
+            return response
+        document = await self._build_document(exchange.server, request.path, request.headers.get("Accept", ""))
+        return make_not_found_response() if document is None else _respond_with_document(request, document)
+
+    async def _build_document(self, server: ServerState, path: str, accept: str) -> Document | None:
+        """The document at a path. OpenAPI documents are built in a thread, because they would block the event loop."""
+        context, config, definitions = server.actor.context, server.config, server.definitions
+        catalog, address = await definitions.current(), self._get_address()
+        if path.startswith("/openapi"):
+            document = await context.blocking(plain_document, path, accept, config, address, catalog)
+        else:
+            document = plain_document(path, accept, config, address, catalog)
+        if not definitions.apis:
+            return document
+        from orchestrator.apiserver.aggregation import documents, openapi
+
+        if path.rstrip("/") != openapi.PATH:
+            return documents.with_apis(path, document, list(definitions.apis.values()))
+        if self._descriptions is None:
+            self._descriptions = openapi.Descriptions(context, server.api, config.front_proxy)
+        json_document = await context.blocking(plain_document, path, "", config, address, catalog)
+        assert json_document is not None
+        return await self._descriptions.merged(json_document, accept, definitions.apis.values())
+
+
+def make_not_found_response() -> web.Response:
+    """404 for an unknown path, in plain text like Go's HTTP server."""
+    return web.Response(status=404, text="404 page not found\n")
+
+
+def wants_indented_json(request: web.BaseRequest) -> bool:
+    pretty = request.query.get("pretty")
+    return boolean(pretty) if pretty is not None else request.headers.get("User-Agent", "").startswith(BROWSERS)
+
+
+def _respond_with_document(request: web.BaseRequest, document: Document) -> web.Response:
+    view = View(MediaType(JSON), wants_indented_json(request), "gzip" in request.headers.get("Accept-Encoding", ""))
+    return respond(document, view, request.headers.get("If-None-Match", ""))
+
+
+async def _check_readiness(server: ServerState) -> bool:
+    try:
+        return (await server.api.ask(Fetch("ready"))).body is not None
+    except ActorError:
+        return False
+
+
+async def _fetch_issuer_document(server: ServerState, name: str) -> web.Response:
+    body: Object | None = (await server.api.ask(Fetch(name), REQUEST_SECONDS)).body
+    if body is None:
+        raise errors.no_such_route()
+    return document_answer(200, orjson.dumps(body), DEFAULT_VIEW, {})
