@@ -29,7 +29,7 @@ class Where(Enum):
     """For functions that compute. The process of an abandoned job is killed."""
 
 
-class Run(Ask[Any]):
+class Run(Ask[Any], wire_name="actors.blocking.Run"):
     """To a pool: call ``function``, named as ``module:qualified.name``, with ``args``. Created by ``run``."""
 
     function: str

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from actors.runtime import Runtime
 
 
-class GroupChanged(Tell):
+class GroupChanged(Tell, wire_name="actors.groups.GroupChanged"):
     """The members of ``group`` have changed. A member that left and rejoined is in both lists."""
 
     group: str

@@ -93,7 +93,7 @@ class Record(msgspec.Struct):
         return JobStatus(self.state, self.attempts, progress, error)
 
 
-class Submit(Ask[None]):
+class Submit(Ask[None], wire_name="actors.job.Submit"):
     """To a ``Jobs`` actor: store this job, unless a job with this ID exists. Created by ``submit``."""
 
     id: str
@@ -103,19 +103,19 @@ class Submit(Ask[None]):
     delay_seconds: float
 
 
-class Result(Ask[bytes]):
+class Result(Ask[bytes], wire_name="actors.job.Result"):
     """To a ``Jobs`` actor: reply with the encoded result of a job as soon as there is one."""
 
     id: str
 
 
-class Inspect(Ask[JobStatus]):
+class Inspect(Ask[JobStatus], wire_name="actors.job.Inspect"):
     """To a ``Jobs`` actor: the status of a job."""
 
     id: str
 
 
-class Cancel(Ask[bool]):
+class Cancel(Ask[bool], wire_name="actors.job.Cancel"):
     """To a ``Jobs`` actor: cancel a job."""
 
     id: str

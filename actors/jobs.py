@@ -33,11 +33,11 @@ AGAIN = "again"
 """The code with which a worker refuses a job that is to be repeated."""
 
 
-class Begin(Tell):
+class Begin(Tell, wire_name="actors.jobs.Begin"):
     """Sent by the actor to itself when the rate limit allows another job."""
 
 
-class Due(Tell):
+class Due(Tell, wire_name="actors.jobs.Due"):
     """Sent by the actor to itself when a delayed job may begin."""
 
     id: str
@@ -45,7 +45,7 @@ class Due(Tell):
     attempts: int
 
 
-class Forget(Tell):
+class Forget(Tell, wire_name="actors.jobs.Forget"):
     """Sent by the actor to itself when the oldest result has been kept for long enough."""
 
 

@@ -15,7 +15,7 @@ MAX_CHAIN = 100
 """Maximum number of consecutive transitions made by ``enter``, to stop endless loops."""
 
 
-class StateTimeout(Tell):
+class StateTimeout(Tell, wire_name="actors.machine.StateTimeout"):
     """The timeout of ``state`` has expired."""
 
     state: str

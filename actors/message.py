@@ -22,33 +22,65 @@ class TypeTable(Protocol):
 
 
 def type_name(cls: type) -> str:
-    """The name of a message type in frames: its module and qualified name."""
+    """The name of a message type in frames and stored jobs: its ``wire_name``, or its module and qualified name."""
+    wire_name: str | None = getattr(cls, "__wire_name__", None)
+    return wire_name or _format_import_path(cls)
+
+
+def find_class_name(wire_name: str) -> str:
+    """The name of a message type in error messages: that of its class, or the wire name if the type is unknown here."""
+    cls = _types.get(wire_name)
+    return wire_name if cls is None else cls.__name__
+
+
+def _format_import_path(cls: type) -> str:
     return f"{cls.__module__}.{cls.__qualname__}"
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(msgspec.field,))
 class MessageMeta(msgspec.StructMeta):
-    """Makes every subclass of ``Message`` a frozen ``msgspec.Struct``."""
+    """Makes every subclass of ``Message`` a frozen ``msgspec.Struct``, and accepts the class keyword ``wire_name``."""
 
-    def __new__(mcls, name: str, bases: tuple[type, ...], namespace: dict[str, Any], **options: Any) -> Any:
+    def __new__(
+        mcls,
+        name: str,
+        bases: tuple[type, ...],
+        namespace: dict[str, Any],
+        *,
+        wire_name: str | None = None,
+        **options: Any,
+    ) -> Any:
+        if wire_name is not None and not (isinstance(wire_name, str) and wire_name):
+            raise TypeError(f"{name}: expected a non-empty string as wire_name, found {wire_name!r}")
         options.setdefault("frozen", True)
-        return super().__new__(mcls, name, bases, namespace, **options)
+        # Every class gets the attribute, so that no class inherits the wire name of its base.
+        return super().__new__(mcls, name, bases, {**namespace, "__wire_name__": wire_name}, **options)
 
 
 class Message(msgspec.Struct, metaclass=MessageMeta):
-    """Base class of messages. Subclass ``Tell`` or ``Ask`` instead, and declare fields as in a dataclass."""
+    """Base class of messages. Subclass ``Tell`` or ``Ask`` instead, and declare fields as in a dataclass.
+
+    Frames and stored jobs identify a message type by its module and qualified name. The class keyword ``wire_name``
+    sets another name, which stays the same when the class is moved or renamed. Defining a class whose name belongs to
+    a different class raises ``TypeError``.
+    """
 
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
         name = type_name(cls)
-        again = name in _types
+        previous = _types.get(name)
+        if previous is not None and _format_import_path(previous) != _format_import_path(cls):
+            raise TypeError(
+                f"{_format_import_path(cls)} cannot have the wire name {name!r}, "
+                f"which belongs to {_format_import_path(previous)}"
+            )
         _types[name] = cls
-        if again:  # A reloaded module or a notebook cell that runs again redefines the type: use the newest definition.
+        if previous is not None:  # A module was reloaded or a notebook cell ran again: use the newest definition.
             for table in list(_tables):
                 table.forget()
 
 
-class Tell(Message):
+class Tell(Message, wire_name="actors.message.Tell"):
     """A message without a reply."""
 
     if TYPE_CHECKING:
@@ -56,7 +88,7 @@ class Tell(Message):
         def _told(self) -> Self: ...
 
 
-class Shared(Tell):
+class Shared(Tell, wire_name="actors.message.Shared"):
     """A ``Tell`` for many receivers whose last field is a large ``memoryview``.
 
     ``Ref.hand`` enqueues it without copying that field, so all local mailboxes share its bytes. ``Ref.tell``, and
@@ -64,7 +96,7 @@ class Shared(Tell):
     """
 
 
-class Ask(Message, Generic[R]):
+class Ask(Message, Generic[R], wire_name="actors.message.Ask"):
     """A message whose reply has type ``R``: any type that msgspec can encode, or None."""
 
     if TYPE_CHECKING:
@@ -72,11 +104,11 @@ class Ask(Message, Generic[R]):
         def _asked(self) -> tuple[Self, R]: ...
 
 
-class Turn(Ask[None]):
+class Turn(Ask[None], wire_name="actors.message.Turn"):
     """An ask that the library answers when it reaches the front of the mailbox. The actor does not see it."""
 
 
-class Progress(Tell):
+class Progress(Tell, wire_name="actors.message.Progress"):
     """Reports the progress of a worker's job to the worker's parent. Only ``Jobs`` records it."""
 
     worker: str

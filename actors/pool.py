@@ -52,11 +52,11 @@ class PoolStatistics(msgspec.Struct, frozen=True):
     done: int
 
 
-class PoolStatus(Ask[PoolStatistics]):
+class PoolStatus(Ask[PoolStatistics], wire_name="actors.pool.PoolStatus"):
     """To a pool: return its statistics."""
 
 
-class Shrink(Tell):
+class Shrink(Tell, wire_name="actors.pool.Shrink"):
     """Sent by the pool to itself when a worker may have been idle for long enough."""
 
 

@@ -22,7 +22,7 @@ from actors.dead_letters import DeadLetters
 from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
 from actors.log import log
-from actors.message import Message
+from actors.message import Message, find_class_name
 from actors.ref import Ref
 from actors.spans import Spans
 
@@ -198,7 +198,7 @@ class Runtime(ABC):
         """Handle a frame that exceeds the limit of a connection."""
         correlation, _, _ = read_call(frame[1])
         if correlation:
-            message = self.codec.route(frame[0]).type_name.rpartition(".")[2]
+            message = find_class_name(self.codec.route(frame[0]).type_name)
             self.asks.answer(correlation, TOO_LARGE, self.codec.encode_value((message, size, limit)))
         self.dead_letters.publish(path, frame, "too large")
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 RECHECK_SECONDS = 0.01
 
 
-class ReceiveTimeout(Tell):
+class ReceiveTimeout(Tell, wire_name="actors.timer.ReceiveTimeout"):
     """No message arrived for the time set by ``context.receive_timeout``."""
 
 

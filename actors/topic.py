@@ -22,7 +22,7 @@ MAX_SUBSCRIBERS = 4096
 """Maximum number of subscribers of a topic, since every publication is sent to each of them."""
 
 
-class Subscribe(Ask[None]):
+class Subscribe(Ask[None], wire_name="actors.topic.Subscribe"):
     """To a topic: send publications to ``subscriber`` until it ends for good. Repeat it to change the parameters.
 
     At most ``credit`` publications are sent but not handled, and ``capacity`` more wait; ``overflow`` decides about the
@@ -37,13 +37,13 @@ class Subscribe(Ask[None]):
     key: str = ""
 
 
-class Unsubscribe(Ask[bool]):
+class Unsubscribe(Ask[bool], wire_name="actors.topic.Unsubscribe"):
     """To a topic: end a subscription. Replies False if there was none."""
 
     subscriber: Ref[Any]
 
 
-class Unsubscribed(Tell):
+class Unsubscribed(Tell, wire_name="actors.topic.Unsubscribed"):
     """Sent to a subscriber that was too slow and had chosen the policy ``fail``."""
 
     topic: Ref[Any]
@@ -59,7 +59,7 @@ class Subscription(msgspec.Struct, frozen=True):
     dropped: int
 
 
-class Subscriptions(Ask[list[Subscription]]):
+class Subscriptions(Ask[list[Subscription]], wire_name="actors.topic.Subscriptions"):
     """To a topic: list the subscriptions, in the order in which they were made."""
 
 

@@ -41,7 +41,7 @@ STACK_LINES = 30
 """The number of innermost stack frames that a report includes."""
 
 
-class Hold(Tell):
+class Hold(Tell, wire_name="actors.watchdog.Hold"):
     """A report that code blocked the event loop.
 
     ``actor`` is the path of the responsible actor, or the name of a task that belongs to no actor.
@@ -62,7 +62,7 @@ class HoldStatistics(msgspec.Struct, frozen=True):
     """Whether the watchdog is active. False on a loop with virtual time, where a heartbeat cannot be late."""
 
 
-class Holds(Ask[HoldStatistics]):
+class Holds(Ask[HoldStatistics], wire_name="actors.watchdog.Holds"):
     """To a watchdog: return its statistics."""
 
 

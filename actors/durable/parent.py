@@ -16,15 +16,15 @@ STORE_SECONDS = 60.0
 """Longer than a store takes, which reports its failures itself."""
 
 
-class Load(Ask[list[Stored]]):
+class Load(Ask[list[Stored]], wire_name="actors.durable.parent.Load"):
     keys: list[str]
 
 
-class Scan(Ask[list[tuple[str, bytes]]]):
+class Scan(Ask[list[tuple[str, bytes]]], wire_name="actors.durable.parent.Scan"):
     prefix: str
 
 
-class Commit(Ask[None]):
+class Commit(Ask[None], wire_name="actors.durable.parent.Commit"):
     changes: list[Change]
 
 

@@ -24,7 +24,7 @@ from actors.drain import handled_if_idle
 from actors.errors import ActorError, AskTimeout, MailboxFull, NameTaken, Refused, StartFailed
 from actors.exit import CRASHED, MISSING, NORMAL, SHUTDOWN, Exit
 from actors.keeper import Keeper
-from actors.message import Ask, Turn
+from actors.message import Ask, Turn, find_class_name
 from actors.ref import Down, Ref
 from actors.remoting.errors import FrameTooLarge
 from actors.remoting.wire import ASK_HEAD
@@ -60,7 +60,7 @@ class NotImportable(ActorError, ValueError):
         return f"expected a factory that can be imported by its name, found {self.name}: {self.error}"
 
 
-class Place(Ask[Ref[Any]]):
+class Place(Ask[Ref[Any]], wire_name="actors.remoting.placement.Place"):
     """To a spawner: start the actor made by ``factory``, or its next instance. It ends with ``owner``."""
 
     owner: Ref[Any]
@@ -73,23 +73,23 @@ class Place(Ask[Ref[Any]]):
     """The key of its stored state; empty if the owner has no name of its own, or its system no store."""
 
 
-class Ready(Ask[None]):
+class Ready(Ask[None], wire_name="actors.remoting.placement.Ready"):
     """To a spawner: reply when the node's setup is complete."""
 
 
-class HowEnded(Ask[Exit | None]):
+class HowEnded(Ask[Exit | None], wire_name="actors.remoting.placement.HowEnded"):
     """To a spawner: how the instance started for ``owner`` has ended; None if it runs."""
 
     owner: Ref[Any]
 
 
-class HowBusy(Ask[int | None]):
+class HowBusy(Ask[int | None], wire_name="actors.remoting.placement.HowBusy"):
     """To a spawner: the number of messages that the actor of ``owner`` and its children have handled; None if busy."""
 
     owner: Ref[Any]
 
 
-class Remove(Ask[None]):
+class Remove(Ask[None], wire_name="actors.remoting.placement.Remove"):
     """To a spawner: end the instance started for ``owner``. Its mailbox is kept while ``owner`` may start again."""
 
     owner: Ref[Any]
@@ -229,7 +229,7 @@ async def _had_turn(actor: Ref[Any]) -> bool:
 def _check_size(message: str, frame: Frame, limit: int) -> None:
     size = size_of(frame)
     if size > limit:
-        raise FrameTooLarge(message.rpartition(".")[2], size, limit)
+        raise FrameTooLarge(find_class_name(message), size, limit)
 
 
 class Shelf(Keeper):

@@ -74,7 +74,7 @@ class Probe:
         self._arrived.set()
 
 
-class Watch(Ask[None]):
+class Watch(Ask[None], wire_name="actors.testing.probe.Watch"):
     """To a probe: watch ``ref`` to receive its ``Down``."""
 
     ref: Ref[Any]

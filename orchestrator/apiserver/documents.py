@@ -10,8 +10,8 @@ import msgspec
 T = TypeVar("T")
 
 
-def read(path: Path, kind: type[T], api_version: str) -> T:
-    """Read a YAML file into the class ``kind``, which is named after the document's kind.
+def read(path: Path, document_type: type[T], api_version: str, kind: str) -> T:
+    """Read a YAML file into ``document_type``. The document must have this ``api_version`` and ``kind``.
 
     Raises ValueError, whose message names the file and the field.
     """
@@ -26,11 +26,11 @@ def read(path: Path, kind: type[T], api_version: str) -> T:
     if not isinstance(document, dict):
         raise ValueError(f"{path}: expected a mapping, found {type(document).__name__}")
     found = (document.pop("apiVersion", ""), document.pop("kind", ""))
-    if found != (api_version, kind.__name__):
-        raise ValueError(f"{path}: expected {kind.__name__} of {api_version}, found {found[1]} of {found[0]}")
+    if found != (api_version, kind):
+        raise ValueError(f"{path}: expected {kind} of {api_version}, found {found[1]} of {found[0]}")
     document.pop("metadata", None)
     try:
-        return msgspec.convert(document, kind)
+        return msgspec.convert(document, document_type)
     except msgspec.ValidationError as error:
         raise ValueError(f"{path}: {error}") from error
 

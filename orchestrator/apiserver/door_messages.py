@@ -25,7 +25,7 @@ class Authenticated(msgspec.Struct, frozen=True, array_like=True):
     seconds: float = 0.0
 
 
-class Authenticate(Ask[Authenticated]):
+class Authenticate(Ask[Authenticated], wire_name="orchestrator.apiserver.door_messages.Authenticate"):
     """Authenticate a caller by the identity in a verified certificate or by a bearer token.
 
     ``as_*`` are the impersonation headers.
@@ -70,7 +70,7 @@ class History(msgspec.Struct, frozen=True, array_like=True):
     next: int = 0
 
 
-class ReadHistory(Ask[History]):
+class ReadHistory(Ask[History], wire_name="orchestrator.apiserver.door_messages.ReadHistory"):
     """Read the newest ``limit`` versions of an object, which may be deleted."""
 
     identity: Identity
@@ -101,7 +101,7 @@ class Timeline(msgspec.Struct, frozen=True, array_like=True):
     next: int = 0
 
 
-class ReadTimeline(Ask[Timeline]):
+class ReadTimeline(Ask[Timeline], wire_name="orchestrator.apiserver.door_messages.ReadTimeline"):
     """Read the newest ``limit`` changes between the revisions ``after`` and ``before`` (0: now), both excluded.
 
     The reply covers only objects that ``identity`` may read. An empty ``namespace`` selects all objects. If
@@ -124,7 +124,7 @@ class FoundMoment(msgspec.Struct, frozen=True, array_like=True):
     status: dict[str, Any] | None = None
 
 
-class FindPast(Ask[FoundMoment]):
+class FindPast(Ask[FoundMoment], wire_name="orchestrator.apiserver.door_messages.FindPast"):
     """Find the revision of an earlier moment: a revision, a time in RFC 3339, or how long ago."""
 
     text: str
@@ -134,7 +134,7 @@ class LinkMade(msgspec.Struct, frozen=True, array_like=True):
     code: str
 
 
-class MakeLink(Ask[LinkMade]):
+class MakeLink(Ask[LinkMade], wire_name="orchestrator.apiserver.door_messages.MakeLink"):
     """Make a code that logs ``identity`` in to the web page."""
 
     identity: Identity
@@ -148,7 +148,7 @@ class SessionOpened(msgspec.Struct, frozen=True, array_like=True):
     expires: float = 0.0
 
 
-class OpenSession(Ask[SessionOpened]):
+class OpenSession(Ask[SessionOpened], wire_name="orchestrator.apiserver.door_messages.OpenSession"):
     """Exchange the one-time code of a login link for a token. ``tab`` is passed to ``Sessions.open``."""
 
     code: str
@@ -162,7 +162,7 @@ class Authorized(msgspec.Struct, frozen=True, array_like=True):
     flow: tuple[str, str] | None = None
 
 
-class Authorize(Ask[Authorized]):
+class Authorize(Ask[Authorized], wire_name="orchestrator.apiserver.door_messages.Authorize"):
     """Check whether the caller may access a non-resource path."""
 
     identity: Identity
@@ -170,7 +170,7 @@ class Authorize(Ask[Authorized]):
     path: str
 
 
-class Report(Tell):
+class Report(Tell, wire_name="orchestrator.apiserver.door_messages.Report"):
     """Record a stage of an HTTPS request that the server does not answer itself: a path, a stream, or a request that
     was refused before it got there. ``path`` is "" for a resource.
     """
@@ -189,7 +189,7 @@ class Fetched(msgspec.Struct, frozen=True, array_like=True):
     body: dict[str, Any] | None
 
 
-class Fetch(Ask[Fetched]):
+class Fetch(Ask[Fetched], wire_name="orchestrator.apiserver.door_messages.Fetch"):
     """Fetch the document ``jwks`` or ``openid`` of the token issuer, the readiness (``ready``), or the metrics of the
     priority levels (``flows``)."""
 
@@ -207,7 +207,7 @@ class Defined(msgspec.Struct, frozen=True, array_like=True):
     aggregated: list[AggregatedApi] = []
 
 
-class Define(Ask[Defined]):
+class Define(Ask[Defined], wire_name="orchestrator.apiserver.door_messages.Define"):
     """Get the CustomResourceDefinitions and aggregated APIs if they are newer than ``generation``.
 
     ``wait``: answer when they are, or after ``DEFINE_SECONDS``.
@@ -226,7 +226,7 @@ class Located(msgspec.Struct, frozen=True, array_like=True):
     status: dict[str, Any] | None = None
 
 
-class Locate(Ask[Located]):
+class Locate(Ask[Located], wire_name="orchestrator.apiserver.door_messages.Locate"):
     """Find the kubelet of a pod and check that the caller may access the pod's ``subresource``.
 
     ``options``: the other fields of the connection's object, such as ``PodExecOptions``, for admission.
@@ -252,7 +252,7 @@ class Backend(msgspec.Struct, frozen=True, array_like=True):
     status: dict[str, Any] | None = None
 
 
-class FindBackend(Ask[Backend]):
+class FindBackend(Ask[Backend], wire_name="orchestrator.apiserver.door_messages.FindBackend"):
     """Find the backend of a ``proxy`` subresource and check that the caller may access it.
 
     ``name`` may contain a scheme and a port, as in ``https:web:8443``. ``path`` is the part of the URL after ``proxy``.
@@ -275,7 +275,7 @@ class FoundServer(msgspec.Struct, frozen=True, array_like=True):
     status: dict[str, Any] | None = None
 
 
-class FindServer(Ask[FoundServer]):
+class FindServer(Ask[FoundServer], wire_name="orchestrator.apiserver.door_messages.FindServer"):
     """Find the server of an aggregated API. If the target has a resource, check that the caller may access it."""
 
     identity: Identity

@@ -28,18 +28,18 @@ RELEASE_SECONDS = 2.0
 """The timeout for releasing the lease on stop. A release saves the next leader from waiting for it to expire."""
 
 
-class Attempt(Tell):
+class Attempt(Tell, wire_name="orchestrator.client.election.Attempt"):
     """Try to acquire or renew the lease."""
 
 
-class Outcome(Tell):
+class Outcome(Tell, wire_name="orchestrator.client.election.Outcome"):
     """The result of the attempt that began at ``asked``. ``held`` is None if the API server did not answer."""
 
     asked: float
     held: bool | None
 
 
-class Expire(Tell):
+class Expire(Tell, wire_name="orchestrator.client.election.Expire"):
     """Stop leading, unless the lease was renewed again after ``renewed``."""
 
     renewed: float

@@ -45,7 +45,7 @@ class _Watcher(msgspec.Struct):
     fields: dict[str, str]
 
 
-class Progress(Tell):
+class Progress(Tell, wire_name="orchestrator.client.fake.Progress"):
     """Send the current revision to every watcher."""
 
 

@@ -28,7 +28,7 @@ It doubles from ``RETRY_FLUSH_SECONDS``.
 """
 
 
-class Flush(Tell):
+class Flush(Tell, wire_name="orchestrator.client.informer.Flush"):
     """Notify the subscribers whose mailbox was full."""
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from actors import Ask, Tell
 
 
-class Enqueue(Tell):
+class Enqueue(Tell, wire_name="orchestrator.client.messages.Enqueue"):
     """Objects of ``kind`` (a kind's label) changed, so ``keys`` need work.
 
     ``causes`` holds for each key the revisions of the changes, oldest first, at most ``MAX_CAUSES``. ``revision`` is
@@ -18,15 +18,15 @@ class Enqueue(Tell):
     revision: int
 
 
-class Synced(Ask[int]):
+class Synced(Ask[int], wire_name="orchestrator.client.messages.Synced"):
     """Asks an informer for its cache's revision. The reply comes once the first list is complete."""
 
 
-class Subscribed(Tell):
+class Subscribed(Tell, wire_name="orchestrator.client.messages.Subscribed"):
     """The subscriber at ``path`` is new and must be notified of every existing object."""
 
     path: str
 
 
-class Hasten(Tell):
+class Hasten(Tell, wire_name="orchestrator.client.messages.Hasten"):
     """Ask the server for its revision now, instead of waiting for the next periodic progress frame."""

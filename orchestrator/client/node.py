@@ -33,7 +33,7 @@ class Opened(msgspec.Struct, frozen=True, array_like=True):
     """The actor of the session."""
 
 
-class OpenLog(Ask[Opened]):
+class OpenLog(Ask[Opened], wire_name="orchestrator.client.node.OpenLog"):
     """Read a container's log, on ``STDOUT``. ``since`` is in Unix seconds; 0.0 means from the beginning."""
 
     pod_uid: str
@@ -48,7 +48,7 @@ class OpenLog(Ask[Opened]):
     stream: str = "All"
 
 
-class OpenExec(Ask[Opened]):
+class OpenExec(Ask[Opened], wire_name="orchestrator.client.node.OpenExec"):
     """Run a command in a running container. With ``tty``, stderr arrives on ``STDOUT`` too."""
 
     pod_uid: str
@@ -61,7 +61,7 @@ class OpenExec(Ask[Opened]):
     tty: bool = False
 
 
-class OpenAttach(Ask[Opened]):
+class OpenAttach(Ask[Opened], wire_name="orchestrator.client.node.OpenAttach"):
     """Attach to the container's main process. ``Hangup`` detaches and leaves it running."""
 
     pod_uid: str
@@ -73,7 +73,7 @@ class OpenAttach(Ask[Opened]):
     tty: bool = False
 
 
-class OpenPort(Ask[Opened]):
+class OpenPort(Ask[Opened], wire_name="orchestrator.client.node.OpenPort"):
     """Open one connection to a port of the pod. Its data arrives on ``STDOUT``; ``InputEnd`` half-closes it."""
 
     pod_uid: str
@@ -81,36 +81,36 @@ class OpenPort(Ask[Opened]):
     subscriber: Ref[Any]
 
 
-class Output(Tell):
+class Output(Tell, wire_name="orchestrator.client.node.Output"):
     channel: int
     data: bytes
 
 
-class Finished(Tell):
+class Finished(Tell, wire_name="orchestrator.client.node.Finished"):
     """The session has ended. ``exit_code`` is None for logs and ports, and after a failure, which is in ``error``."""
 
     exit_code: int | None = None
     error: str = ""
 
 
-class Input(Tell):
+class Input(Tell, wire_name="orchestrator.client.node.Input"):
     data: bytes
 
 
-class InputEnd(Tell):
+class InputEnd(Tell, wire_name="orchestrator.client.node.InputEnd"):
     """There is no more input: the program reads end-of-file."""
 
 
-class Resize(Tell):
+class Resize(Tell, wire_name="orchestrator.client.node.Resize"):
     columns: int
     rows: int
 
 
-class Credit(Tell):
+class Credit(Tell, wire_name="orchestrator.client.node.Credit"):
     """The receiver of this message may send ``frames`` more frames."""
 
     frames: int
 
 
-class Hangup(Tell):
+class Hangup(Tell, wire_name="orchestrator.client.node.Hangup"):
     """The subscriber has left: end the session. The program of an exec is killed."""

@@ -19,40 +19,46 @@ USAGE = "podium/v1/usage"
 """``SESSION`` and ``USAGE`` are URL paths on the kubelet's port."""
 Open = OpenLog | OpenExec | OpenAttach | OpenPort | LoadImages
 OPENINGS: dict[str, type[Open]] = {
-    each.__name__: each for each in (OpenLog, OpenExec, OpenAttach, OpenPort, LoadImages)
+    "OpenLog": OpenLog,
+    "OpenExec": OpenExec,
+    "OpenAttach": OpenAttach,
+    "OpenPort": OpenPort,
+    "LoadImages": LoadImages,
 }
+"""The messages that open a session, by their name in ``Begin``. Nodes of other releases use the same names."""
+_OPENING_NAMES = {message_type: name for name, message_type in OPENINGS.items()}
 STDIN = 0
 
 
-class Begin(msgspec.Struct, frozen=True, tag=True):
+class Begin(msgspec.Struct, frozen=True, tag="Begin"):
     """Opens a session. ``message`` names a type in ``OPENINGS``; ``fields`` has its fields except the subscriber."""
 
     message: str
     fields: dict[str, Any]
 
 
-class Begun(msgspec.Struct, frozen=True, tag=True):
+class Begun(msgspec.Struct, frozen=True, tag="Begun"):
     """The session is open."""
 
 
-class Declined(msgspec.Struct, frozen=True, tag=True):
+class Declined(msgspec.Struct, frozen=True, tag="Declined"):
     """The session cannot be opened. ``code`` is the code of the kubelet's ``Refused`` error."""
 
     code: str
     text: str
 
 
-class Ended(msgspec.Struct, frozen=True, tag=True):
+class Ended(msgspec.Struct, frozen=True, tag="Ended"):
     exit_code: int | None
     error: str
 
 
-class Sized(msgspec.Struct, frozen=True, tag=True):
+class Sized(msgspec.Struct, frozen=True, tag="Sized"):
     columns: int
     rows: int
 
 
-class NoMoreInput(msgspec.Struct, frozen=True, tag=True):
+class NoMoreInput(msgspec.Struct, frozen=True, tag="NoMoreInput"):
     """The input has ended."""
 
 
@@ -72,7 +78,7 @@ def frame_of(text: str) -> Frame:
 
 def begin(message: Open) -> Begin:
     fields = {name: getattr(message, name) for name in message.__struct_fields__ if name != "subscriber"}
-    return Begin(type(message).__name__, fields)
+    return Begin(_OPENING_NAMES[type(message)], fields)
 
 
 def opening(frame: Begin, subscriber: Ref[Any]) -> Open:

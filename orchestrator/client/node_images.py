@@ -31,11 +31,11 @@ class Images(msgspec.Struct, frozen=True):
     """Whether the runtime must have an image, pulled or loaded, before a container can use it."""
 
 
-class ListImages(Ask[Images]):
+class ListImages(Ask[Images], wire_name="orchestrator.client.node_images.ListImages"):
     """Read which images the node has."""
 
 
-class LoadImages(Ask[Opened]):
+class LoadImages(Ask[Opened], wire_name="orchestrator.client.node_images.LoadImages"):
     """Store the images of an archive, which arrives as ``Input``. The session outputs their names as JSON.
 
     Every runtime that stores images accepts the format of ``docker save``.
@@ -44,7 +44,7 @@ class LoadImages(Ask[Opened]):
     subscriber: Ref[Any]
 
 
-class RemoveImage(Ask[None]):
+class RemoveImage(Ask[None], wire_name="orchestrator.client.node_images.RemoveImage"):
     """Remove an image. Raises ``Refused`` if there is none of this name, or if a container uses it."""
 
     name: str

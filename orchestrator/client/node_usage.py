@@ -116,13 +116,13 @@ class NodeUsage(msgspec.Struct, frozen=True):
     """How often containers have ended in each way since the kubelet started."""
 
 
-class PodStats(Ask[list[PodUsage]]):
+class PodStats(Ask[list[PodUsage]], wire_name="orchestrator.client.node_usage.PodStats"):
     """Read the usage of every pod on the node, or only of the one with ``uid``."""
 
     uid: str = ""
 
 
-class NodeStats(Ask[NodeUsage]):
+class NodeStats(Ask[NodeUsage], wire_name="orchestrator.client.node_usage.NodeStats"):
     """Read the usage of the node's pods and their sum."""
 
     machine: bool = False

@@ -159,7 +159,7 @@ class Origin(msgspec.Struct, frozen=True, array_like=True, gc=False):
     received: float = 0.0
 
 
-class ApiRequest(Ask[Response]):
+class ApiRequest(Ask[Response], wire_name="orchestrator.client.protocol.ApiRequest"):
     identity: Identity
     request: Request
     subscriber: Ref[Any] | None = None
@@ -183,7 +183,7 @@ class BatchReply(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The responses of each batch, in the order of its requests."""
 
 
-class BatchRequest(Ask[BatchReply]):
+class BatchRequest(Ask[BatchReply], wire_name="orchestrator.client.protocol.BatchRequest"):
     """The batches of one or many clients, at most ``MAX_BATCH_REQUESTS`` requests in all.
 
     Their writes are one proposal to the store. Each request is authorized, admitted and answered as if it had come

@@ -52,7 +52,7 @@ class Involved(msgspec.Struct, frozen=True, gc=False):
     field_path: str = ""
 
 
-class Record(Tell, gc=False):
+class Record(Tell, gc=False, wire_name="orchestrator.client.recorder.Record"):
     about: Involved
     type: str
     reason: str
@@ -60,13 +60,13 @@ class Record(Tell, gc=False):
     action: str = ""
 
 
-class Records(Tell):
+class Records(Tell, wire_name="orchestrator.client.recorder.Records"):
     """Several records in one message."""
 
     records: list[Record]
 
 
-class Flush(Tell):
+class Flush(Tell, wire_name="orchestrator.client.recorder.Flush"):
     """Write the waiting records."""
 
 

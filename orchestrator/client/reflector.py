@@ -38,7 +38,7 @@ EXPIRED = 410
 """HTTP code: the server no longer has the changes since the requested revision."""
 
 
-class Open(Tell):
+class Open(Tell, wire_name="orchestrator.client.reflector.Open"):
     """Open the watch, unless another attempt has begun since number ``attempt``."""
 
     attempt: int

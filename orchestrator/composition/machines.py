@@ -20,7 +20,7 @@ from orchestrator.composition.removals import record
 RETRY_SECONDS = 1.0
 
 
-class Note(Tell):
+class Note(Tell, wire_name="orchestrator.composition.machines.Note"):
     """Tells ``Machines`` to write the changes concerning other machines to the API."""
 
 

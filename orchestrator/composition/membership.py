@@ -64,7 +64,7 @@ def node_ref(system: System, config: ClusterConfig, name: str) -> Ref[Any]:
     return system.ref(f"nodes/{name}", node=system_name(int(found[1])) if found else None)
 
 
-class _Look(Tell):
+class _Look(Tell, wire_name="orchestrator.composition.membership._Look"):
     member: int
 
 

@@ -32,7 +32,7 @@ An API request needs many turns, so long turns would stall the API of a large cl
 """
 
 
-class MeasureNow(Ask[Usage]):
+class MeasureNow(Ask[Usage], wire_name="orchestrator.composition.metrics.MeasureNow"):
     """The usage of all pods and nodes."""
 
 

@@ -23,7 +23,7 @@ MAX_UNREADY = 10
 """The maximum number of unready nodes, or nodes under pressure, that the report lists."""
 
 
-class ReportNow(Ask[Any]):
+class ReportNow(Ask[Any], wire_name="orchestrator.composition.report.ReportNow"):
     """Asks for the status report. The reply is a JSON object."""
 
 

@@ -43,15 +43,15 @@ class DnsStatistics(msgspec.Struct, frozen=True):
     failed: int
 
 
-class DnsStatus(Ask[DnsStatistics]):
+class DnsStatus(Ask[DnsStatistics], wire_name="orchestrator.dns.server.DnsStatus"):
     """Ask for the statistics and the address of the server."""
 
 
-class Listen(Tell):
+class Listen(Tell, wire_name="orchestrator.dns.server.Listen"):
     """Try again to open the sockets."""
 
 
-class Reopen(Tell):
+class Reopen(Tell, wire_name="orchestrator.dns.server.Reopen"):
     """The network container has started: open new sockets, because those in the previous container receive nothing."""
 
 

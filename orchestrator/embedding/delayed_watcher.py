@@ -10,7 +10,7 @@ from actors import Actor, Tell
 from orchestrator.store.protocol import Changes, WatchEnded
 
 
-class Due(Tell):
+class Due(Tell, wire_name="orchestrator.embedding.delayed_watcher.Due"):
     """Tells the actor to deliver the oldest delayed batch of watch events."""
 
 

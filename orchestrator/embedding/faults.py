@@ -8,38 +8,38 @@ from typing import Any, assert_never
 from actors import Actor, Ask, Tell
 
 
-class Kill(Ask[bool]):
+class Kill(Ask[bool], wire_name="orchestrator.embedding.faults.Kill"):
     """Crash the actor at ``path``; its supervisor restarts it. The answer is False if no actor runs there."""
 
     path: str
 
 
-class Falter(Ask[bool]):
+class Falter(Ask[bool], wire_name="orchestrator.embedding.faults.Falter"):
     """Kills an informer or a kubelet like ``Kill``, and lets its next ``times`` starts fail."""
 
     path: str
     times: int = 1
 
 
-class PowerOff(Ask[bool]):
+class PowerOff(Ask[bool], wire_name="orchestrator.embedding.faults.PowerOff"):
     """Cut the power of the machine ``node``: its kubelet and its containers end."""
 
     node: str
 
 
-class PowerOn(Ask[bool]):
+class PowerOn(Ask[bool], wire_name="orchestrator.embedding.faults.PowerOn"):
     """Restore the power of the machine ``node``. Its containers have to be started again."""
 
     node: str
 
 
-class Partition(Ask[bool]):
+class Partition(Ask[bool], wire_name="orchestrator.embedding.faults.Partition"):
     """Disconnect ``nodes`` from the API server. Their containers keep running."""
 
     nodes: tuple[str, ...]
 
 
-class Drop(Ask[bool]):
+class Drop(Ask[bool], wire_name="orchestrator.embedding.faults.Drop"):
     """Lose this share (0 to 1) of the requests, or of their answers, of users that match ``who``.
 
     This fault and the next five in this file affect all clients, including HTTPS clients. ``who`` is a shell pattern of
@@ -55,7 +55,7 @@ class Drop(Ask[bool]):
     times: int = 0
 
 
-class Late(Ask[bool]):
+class Late(Ask[bool], wire_name="orchestrator.embedding.faults.Late"):
     """Makes a ``share`` (0 to 1) of the writes fail for the caller, and still applies them within ``seconds``."""
 
     share: float
@@ -66,7 +66,7 @@ class Late(Ask[bool]):
     times: int = 0
 
 
-class Delay(Ask[bool]):
+class Delay(Ask[bool], wire_name="orchestrator.embedding.faults.Delay"):
     """Delay requests, and the answers, by a random time up to ``seconds``."""
 
     seconds: float
@@ -76,7 +76,7 @@ class Delay(Ask[bool]):
     times: int = 0
 
 
-class Refuse(Ask[bool]):
+class Refuse(Ask[bool], wire_name="orchestrator.embedding.faults.Refuse"):
     """Answer requests with the HTTP status ``code`` instead of performing them.
 
     ``retry_after`` is the value of the header Retry-After in seconds; 0: without it. 410 for the verb ``watch`` is an
@@ -92,7 +92,7 @@ class Refuse(Ask[bool]):
     message: str = ""
 
 
-class TimeOut(Ask[bool]):
+class TimeOut(Ask[bool], wire_name="orchestrator.embedding.faults.TimeOut"):
     """Answer requests with 504 after ``seconds``. ``applied``: the server performs them nevertheless."""
 
     seconds: float
@@ -103,7 +103,7 @@ class TimeOut(Ask[bool]):
     times: int = 0
 
 
-class Outage(Ask[bool]):
+class Outage(Ask[bool], wire_name="orchestrator.embedding.faults.Outage"):
     """The API server is unavailable for ``seconds``: connections and watches break, and each new request fails."""
 
     seconds: float
@@ -113,27 +113,27 @@ class Outage(Ask[bool]):
     times: int = 0
 
 
-class SlowDisk(Ask[bool]):
+class SlowDisk(Ask[bool], wire_name="orchestrator.embedding.faults.SlowDisk"):
     """Delay each append to the log by a random time up to ``seconds``."""
 
     seconds: float
 
 
-class FailPull(Ask[bool]):
+class FailPull(Ask[bool], wire_name="orchestrator.embedding.faults.FailPull"):
     """Make pulls of images that match the shell pattern ``image`` fail; "" ends the fault for all images."""
 
     image: str
     message: str
 
 
-class ClockSkew(Ask[bool]):
+class ClockSkew(Ask[bool], wire_name="orchestrator.embedding.faults.ClockSkew"):
     """Set the clock of ``node`` ahead by ``seconds``, or behind when negative."""
 
     node: str
     seconds: float
 
 
-class Lag(Ask[bool]):
+class Lag(Ask[bool], wire_name="orchestrator.embedding.faults.Lag"):
     """Delay watch events by up to ``seconds`` without changing their order: for informers and HTTPS clients of kinds
     that match ``kind`` (``pods``), and for kubelets (``node-1/pods``)."""
 
@@ -141,7 +141,7 @@ class Lag(Ask[bool]):
     kind: str = "*"
 
 
-class CutWatches(Ask[bool]):
+class CutWatches(Ask[bool], wire_name="orchestrator.embedding.faults.CutWatches"):
     """End watches of resources that match ``resource`` by users that match ``who``. ``silent``: the watcher is not
     notified, as when the peer of a connection disappears."""
 
@@ -150,18 +150,18 @@ class CutWatches(Ask[bool]):
     who: str = "*"
 
 
-class Compact(Ask[bool]):
+class Compact(Ask[bool], wire_name="orchestrator.embedding.faults.Compact"):
     """Compact the whole history, so that a watch from an earlier revision has to list again."""
 
 
-class Ambush(Ask[bool]):
+class Ambush(Ask[bool], wire_name="orchestrator.embedding.faults.Ambush"):
     """Kill the actor at ``path``, which writes as ``user``, when its next write is applied but not yet answered."""
 
     path: str
     user: str
 
 
-class Heal(Ask[bool]):
+class Heal(Ask[bool], wire_name="orchestrator.embedding.faults.Heal"):
     """End all faults of links, disk, clocks and registry. Machines without power stay off."""
 
 
@@ -188,7 +188,7 @@ Fault = (
 )
 
 
-class Lost(Tell):
+class Lost(Tell, wire_name="orchestrator.embedding.faults.Lost"):
     """Recorded in the trace: a request of ``who`` was lost, or its ``answer`` was."""
 
     who: str

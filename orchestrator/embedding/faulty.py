@@ -11,6 +11,7 @@ from typing import Any, assert_never
 import msgspec
 
 from actors import Actor, ActorError, Ask, ChildSpec, Clock, Ref, Refused
+from actors.message import type_name
 from actors.system import Tap
 from orchestrator.client.client import Client
 from orchestrator.client.protocol import Identity
@@ -217,7 +218,7 @@ class FaultyCluster(Composition):
                 raise NoSuchNode(name, self._node_names())
         message: Ask[bool] = fault
         done = await self._faults.ask(message, timeout=FAULT_SECONDS)
-        self.counts[type(fault).__name__] += done
+        self.counts[type_name(type(fault)).rpartition(".")[2]] += done  # The keys are public and outlive a rename.
         return done
 
     def age(self) -> float:

@@ -15,7 +15,7 @@ from orchestrator.client.kinds import NODES
 LOOK_SECONDS = 5.0
 
 
-class Look(Tell):
+class Look(Tell, wire_name="orchestrator.joining.presence.Look"):
     """Ask the API server for the Node."""
 
 

@@ -20,7 +20,7 @@ RENEWED_AT = 0.7
 """The fraction of its lifetime after which a certificate is renewed. The remaining time allows for retries."""
 
 
-class Look(Tell):
+class Look(Tell, wire_name="orchestrator.joining.renewal.Look"):
     """Renew the certificate if it is old enough."""
 
 

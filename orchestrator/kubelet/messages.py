@@ -7,47 +7,47 @@ import msgspec
 from actors import Ask, Tell
 
 
-class Register(Tell):
+class Register(Tell, wire_name="orchestrator.kubelet.messages.Register"):
     """Register the node. Sent again after a failure."""
 
 
-class Heartbeat(Tell):
+class Heartbeat(Tell, wire_name="orchestrator.kubelet.messages.Heartbeat"):
     """Renew the lease. Every ``STATUS_HEARTBEATS``th one also writes the node's status."""
 
 
-class Beaten(Tell):
+class Beaten(Tell, wire_name="orchestrator.kubelet.messages.Beaten"):
     """A heartbeat that ran in a task has ended. ``regained``: the API server answers again after an outage."""
 
     regained: bool
 
 
-class CheckWatch(Tell):
+class CheckWatch(Tell, wire_name="orchestrator.kubelet.messages.CheckWatch"):
     """Replace the watch of the node's pods if it has been silent for too long."""
 
 
-class FindOrphans(Tell):
+class FindOrphans(Tell, wire_name="orchestrator.kubelet.messages.FindOrphans"):
     """Remove pods from the runtime that the API server does not have. Sent again after a failure."""
 
 
-class Refresh(Tell):
+class Refresh(Tell, wire_name="orchestrator.kubelet.messages.Refresh"):
     """Update the files of volumes, evict pods and collect garbage."""
 
 
-class ManifestsChanged(Tell):
+class ManifestsChanged(Tell, wire_name="orchestrator.kubelet.messages.ManifestsChanged"):
     """Static pods may have to start or end."""
 
 
-class PodChanged(Tell):
+class PodChanged(Tell, wire_name="orchestrator.kubelet.messages.PodChanged"):
     """The state of this pod changed on the node, so it may need work."""
 
     uid: str
 
 
-class Wake(Tell):
+class Wake(Tell, wire_name="orchestrator.kubelet.messages.Wake"):
     """The earliest wake-up time of a pod has come."""
 
 
-class StopPods(Ask[list[str]]):
+class StopPods(Ask[list[str]], wire_name="orchestrator.kubelet.messages.StopPods"):
     """Stop all pods in at most ``seconds``, because the node stops. Replies at once with the pods that still run.
 
     It can be repeated, also with less time. The pods stay in the API.
@@ -56,7 +56,7 @@ class StopPods(Ask[list[str]]):
     seconds: float
 
 
-class ShutDown(Ask[list[str]]):
+class ShutDown(Ask[list[str]], wire_name="orchestrator.kubelet.messages.ShutDown"):
     """Take the next step of the node's shutdown. Replies at once with the pods that are still waited for.
 
     It must be repeated until there are none. The pods fail, so that their controllers replace them.
@@ -70,5 +70,5 @@ class KubeletStatus(msgspec.Struct, frozen=True):
     registered: bool
 
 
-class Describe(Ask[KubeletStatus]):
+class Describe(Ask[KubeletStatus], wire_name="orchestrator.kubelet.messages.Describe"):
     """Read the state of the kubelet."""

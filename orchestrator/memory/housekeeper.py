@@ -18,7 +18,7 @@ IDLE_SHARE = 0.25
 use a tenth."""
 
 
-class Check(Tell):
+class Check(Tell, wire_name="orchestrator.memory.housekeeper.Check"):
     """Measure the CPU time of the last interval."""
 
 

@@ -50,15 +50,15 @@ class Translator(Protocol):
     async def put(self, portals: Sequence[Portal], pods: Mapping[str, Collection[str]]) -> None: ...
 
 
-class Retry(Tell):
+class Retry(Tell, wire_name="orchestrator.proxy.actor.Retry"):
     """Try again to open the portals that failed."""
 
 
-class Reopen(Tell):
+class Reopen(Tell, wire_name="orchestrator.proxy.actor.Reopen"):
     """The network container has started: open new listeners, because those in the previous one receive nothing."""
 
 
-class ProxyStatus(Ask[DataplaneStatistics]):
+class ProxyStatus(Ask[DataplaneStatistics], wire_name="orchestrator.proxy.actor.ProxyStatus"):
     """Ask for the statistics of the dataplane."""
 
 

@@ -19,7 +19,7 @@ Replace = Callable[[Routes], None]
 """A blocking function that replaces all routes to other machines with the given ones. Raises ``OSError``."""
 
 
-class Retry(Tell):
+class Retry(Tell, wire_name="orchestrator.routing.actor.Retry"):
     """Try again to create the routes that the kernel refused."""
 
 

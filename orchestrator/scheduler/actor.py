@@ -87,17 +87,17 @@ WORKLOADS = {
 }
 
 
-class Cycle(Tell):
+class Cycle(Tell, wire_name="orchestrator.scheduler.actor.Cycle"):
     """Runs a scheduling cycle for the pending pods."""
 
 
-class Bound(Tell):
+class Bound(Tell, wire_name="orchestrator.scheduler.actor.Bound"):
     """The results of a batch: key, uid, node and HTTP status code of each pod."""
 
     pods: list[tuple[str, str, str, int]]
 
 
-class VolumesFailed(Tell):
+class VolumesFailed(Tell, wire_name="orchestrator.scheduler.actor.VolumesFailed"):
     """A claim or volume of the pod could not be written."""
 
     key: str

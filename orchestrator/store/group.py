@@ -21,13 +21,13 @@ It stays safe if the clocks of two members differ in speed by a factor of nearly
 """
 
 
-class FromMember(Tell):
+class FromMember(Tell, wire_name="orchestrator.store.group.FromMember"):
     """A message from another member, encoded by ``wire``."""
 
     frame: bytes
 
 
-class MemberLost(Tell):
+class MemberLost(Tell, wire_name="orchestrator.store.group.MemberLost"):
     """The connection to another member broke. If that member led, a successor is elected at once."""
 
     member: int

@@ -92,7 +92,7 @@ class BatchReply(msgspec.Struct, frozen=True, array_like=True):
     results: list[Result]
 
 
-class Batch(Ask[BatchReply]):
+class Batch(Ask[BatchReply], wire_name="orchestrator.store.protocol.Batch"):
     """Many independent changes in one proposal, applied in order. A refused one does not affect the others."""
 
     changes: list[Change]
@@ -135,7 +135,7 @@ class TxnReply(msgspec.Struct, frozen=True, array_like=True):
     results: list[Result]
 
 
-class Txn(Ask[TxnReply]):
+class Txn(Ask[TxnReply], wire_name="orchestrator.store.protocol.Txn"):
     """Applies ``success`` if every compare holds, else ``failure``: atomically and at one revision."""
 
     compares: list[Compare]
@@ -174,7 +174,7 @@ class Refusal(IntEnum):
     """The store stops or the connection to it ended: watch again from the last revision received."""
 
 
-class Range(Ask[RangeReply]):
+class Range(Ask[RangeReply], wire_name="orchestrator.store.protocol.Range"):
     """Reads keys with ``prefix`` after ``after``, at most ``limit`` (0: all), at ``revision`` (0: current).
 
     Linearizable at revision 0. Raises ``Refused`` with code "compacted" or "future".
@@ -199,7 +199,7 @@ class GetReply(msgspec.Struct, frozen=True, array_like=True):
     values: list[Value | None]
 
 
-class Get(Ask[GetReply]):
+class Get(Ask[GetReply], wire_name="orchestrator.store.protocol.Get"):
     """Reads the values of these keys, in order; None for a missing key."""
 
     keys: list[str]
@@ -212,7 +212,7 @@ class WatchReply(msgspec.Struct, frozen=True, array_like=True):
     """The store's revision when the watch began."""
 
 
-class Watch(Ask[WatchReply]):
+class Watch(Ask[WatchReply], wire_name="orchestrator.store.protocol.Watch"):
     """Subscribes to every change after ``revision`` to keys with ``prefix`` (or to exactly ``key``).
 
     Changes arrive in order, without gap or duplicate. ``revision`` 0: from now on; -1: from the very first change on.
@@ -251,7 +251,7 @@ _encode_events = msgspec.msgpack.Encoder().encode
 _decode_events = msgspec.msgpack.Decoder(list[Event]).decode
 
 
-class Changes(Shared, dict=True):
+class Changes(Shared, dict=True, wire_name="orchestrator.store.protocol.Changes"):
     """A frame of a watch. Its events are encoded once for all receivers, and decoded by those that read them."""
 
     watch: int
@@ -275,21 +275,21 @@ def encoded_events(events: list[Event]) -> memoryview:
     return memoryview(_encode_events(events))
 
 
-class WatchEnded(Tell):
+class WatchEnded(Tell, wire_name="orchestrator.store.protocol.WatchEnded"):
     watch: int
     tag: str
     reason: Refusal
     message: str
 
 
-class WatchCredit(Tell):
+class WatchCredit(Tell, wire_name="orchestrator.store.protocol.WatchCredit"):
     """Allows ``frames`` more frames. 0 requests a progress frame: an empty ``Changes``, if no events wait."""
 
     watch: int
     frames: int
 
 
-class Unwatch(Tell):
+class Unwatch(Tell, wire_name="orchestrator.store.protocol.Unwatch"):
     watch: int
 
 
@@ -297,7 +297,7 @@ class CompactReply(msgspec.Struct, frozen=True, array_like=True):
     revision: int
 
 
-class Compact(Ask[CompactReply]):
+class Compact(Ask[CompactReply], wire_name="orchestrator.store.protocol.Compact"):
     """Forgets revisions before ``revision``; values at it stay readable. Refused: "compacted", "future"."""
 
     revision: int
@@ -308,7 +308,7 @@ class LeaseReply(msgspec.Struct, frozen=True, array_like=True):
     ttl_seconds: float
 
 
-class LeaseGrant(Ask[LeaseReply]):
+class LeaseGrant(Ask[LeaseReply], wire_name="orchestrator.store.protocol.LeaseGrant"):
     """Creates a lease. Its keys are deleted if it is not renewed within ``ttl_seconds``.
 
     ``lease``: the requested number (0: the store chooses). Refused with code "lease exists" if it is taken.
@@ -318,13 +318,13 @@ class LeaseGrant(Ask[LeaseReply]):
     lease: int = 0
 
 
-class LeaseKeepAlive(Ask[LeaseReply]):
+class LeaseKeepAlive(Ask[LeaseReply], wire_name="orchestrator.store.protocol.LeaseKeepAlive"):
     """Renews a lease. Refused with code "lease" if it does not exist (expired or revoked)."""
 
     lease: int
 
 
-class LeaseRevoke(Ask[None]):
+class LeaseRevoke(Ask[None], wire_name="orchestrator.store.protocol.LeaseRevoke"):
     lease: int
 
 
@@ -335,17 +335,17 @@ class LeaseStatusReply(msgspec.Struct, frozen=True, array_like=True):
     keys: list[str]
 
 
-class LeaseStatus(Ask[LeaseStatusReply]):
+class LeaseStatus(Ask[LeaseStatusReply], wire_name="orchestrator.store.protocol.LeaseStatus"):
     """Reads a lease's duration, remaining time and keys. Refused with code "lease" if the lease does not exist."""
 
     lease: int
 
 
-class LeaseList(Ask[list[int]]):
+class LeaseList(Ask[list[int]], wire_name="orchestrator.store.protocol.LeaseList"):
     """The active leases, in the order they were granted."""
 
 
-class SetQuota(Ask[None]):
+class SetQuota(Ask[None], wire_name="orchestrator.store.protocol.SetQuota"):
     """Sets the maximum size of keys and their history in bytes (0: no limit).
 
     At the limit puts fail with ``Outcome.NO_SPACE``. Deletes and compaction are accepted, and make room.
@@ -365,11 +365,11 @@ class MemberReply(msgspec.Struct, frozen=True, array_like=True):
     """The version of the replication protocol that this member speaks (0: unknown, ask the leader)."""
 
 
-class MemberList(Ask[list[MemberReply]]):
+class MemberList(Ask[list[MemberReply]], wire_name="orchestrator.store.protocol.MemberList"):
     """The members, according to the log of the member that is asked."""
 
 
-class MemberAdd(Ask[None]):
+class MemberAdd(Ask[None], wire_name="orchestrator.store.protocol.MemberAdd"):
     """Adds a learner. The reply to any change of the members is sent when it is committed.
 
     Refused: "not leader" (the message names the leader), "unsafe" if the change is not possible now.
@@ -379,19 +379,19 @@ class MemberAdd(Ask[None]):
     address: str
 
 
-class MemberPromote(Ask[None]):
+class MemberPromote(Ask[None], wire_name="orchestrator.store.protocol.MemberPromote"):
     """Makes a learner that has caught up a voter. Refused like ``MemberAdd``."""
 
     member: int
 
 
-class MemberRemove(Ask[None]):
+class MemberRemove(Ask[None], wire_name="orchestrator.store.protocol.MemberRemove"):
     """Removes a member. Refused like ``MemberAdd``. The leader may remove itself and then steps down."""
 
     member: int
 
 
-class MoveLeader(Ask[None]):
+class MoveLeader(Ask[None], wire_name="orchestrator.store.protocol.MoveLeader"):
     """Transfers the leadership to another voter. The reply is sent when it leads.
 
     Refused with "not leader", or with "unsafe" if ``member`` is not a voter.
@@ -405,7 +405,7 @@ class SnapshotReply(msgspec.Struct, frozen=True, array_like=True):
     bytes: int
 
 
-class SaveSnapshot(Ask[SnapshotReply]):
+class SaveSnapshot(Ask[SnapshotReply], wire_name="orchestrator.store.protocol.SaveSnapshot"):
     """Writes the current state to a new file at ``path`` while serving. Refused: "snapshot"."""
 
     path: str
@@ -421,13 +421,13 @@ class Step(msgspec.Struct, frozen=True, array_like=True):
     deleted: bool = False
 
 
-class Causes(Ask[list[Step]]):
+class Causes(Ask[list[Step]], wire_name="orchestrator.store.protocol.Causes"):
     """The write at ``revision``, its cause and so on, back to the first write or the end of the history."""
 
     revision: int
 
 
-class Changed(Ask[list[tuple[int, Parts]]]):
+class Changed(Ask[list[tuple[int, Parts]]], wire_name="orchestrator.store.protocol.Changed"):
     """The newest ``limit`` values of ``key`` in the history, oldest first."""
 
     key: str
@@ -444,7 +444,7 @@ class Committed(msgspec.Struct, frozen=True, array_like=True, gc=False):
     value: Value
 
 
-class Versions(Ask[list[Committed]]):
+class Versions(Ask[list[Committed]], wire_name="orchestrator.store.protocol.Versions"):
     """The last ``limit`` changes of ``key`` before the revision ``before`` (0: all), the newest first.
 
     The last one may lack time and cause: it is older than the kept history, but was still the current value.
@@ -455,7 +455,7 @@ class Versions(Ask[list[Committed]]):
     limit: int = 100
 
 
-class Until(Ask[list[Committed]]):
+class Until(Ask[list[Committed]], wire_name="orchestrator.store.protocol.Until"):
     """Reads the last changes of all keys up to ``revision``, newest first: a few hundred at most, if still kept.
 
     Only changes after the revision ``after`` are included. A transaction is never split.
@@ -474,7 +474,7 @@ class SinceReply(msgspec.Struct, frozen=True, array_like=True):
     """MessagePack of the list of ``Committed``."""
 
 
-class Since(Ask[SinceReply]):
+class Since(Ask[SinceReply], wire_name="orchestrator.store.protocol.Since"):
     """The first changes after ``revision``, some hundred at most. Raises ``Refused`` as ``Watch`` does.
 
     The reply has no changes while fewer than ``least`` revisions follow ``revision``.
@@ -505,5 +505,5 @@ class StatusReply(msgspec.Struct, frozen=True, array_like=True):
     """Whether the size quota is used up (etcd's NOSPACE alarm)."""
 
 
-class StoreStatus(Ask[StatusReply]):
+class StoreStatus(Ask[StatusReply], wire_name="orchestrator.store.protocol.StoreStatus"):
     pass

@@ -81,23 +81,23 @@ LEAST_WAIT_SECONDS = 0.01
 """The shortest timer for the end of a lease. A timer that fired slightly early could otherwise fire endlessly."""
 
 
-class _Again(Tell):
+class _Again(Tell, wire_name="orchestrator.store.store._Again"):
     """A timer message: resend the frames that the mailboxes of watchers did not accept."""
 
 
-class _Progress(Tell):
+class _Progress(Tell, wire_name="orchestrator.store.store._Progress"):
     """A timer message: send progress frames to the watchers."""
 
 
-class _Tick(Tell):
+class _Tick(Tell, wire_name="orchestrator.store.store._Tick"):
     """A timer message: the next Raft tick is due."""
 
 
-class _Expire(Tell):
+class _Expire(Tell, wire_name="orchestrator.store.store._Expire"):
     """A lease may have expired."""
 
 
-class _CompactNow(Tell):
+class _CompactNow(Tell, wire_name="orchestrator.store.store._CompactNow"):
     """A timer message: check whether old history must be compacted."""
 
 

@@ -42,17 +42,17 @@ class PodSecurityConfiguration(msgspec.Struct, frozen=True, forbid_unknown_field
 
 def load_pod_security(path: Path) -> Settings:
     """The settings of PodSecurity. Raises ValueError, whose message names the file and the field."""
-    found = read(path, AdmissionConfiguration, API_VERSION)
+    found = read(path, AdmissionConfiguration, API_VERSION, "AdmissionConfiguration")
     check(path, [f"plugins: {one.name} has no settings" for one in found.plugins if one.name != "PodSecurity"])
     if not found.plugins:
         return Settings()
     plugin = found.plugins[0]
     if plugin.path:
         path = path.parent / plugin.path
-        return _settings(path, read(path, PodSecurityConfiguration, POD_SECURITY))
+        return _settings(path, read(path, PodSecurityConfiguration, POD_SECURITY, "PodSecurityConfiguration"))
     document = dict(plugin.configuration or {})
     named = document.pop("apiVersion", ""), document.pop("kind", "")
-    if named != (POD_SECURITY, PodSecurityConfiguration.__name__):
+    if named != (POD_SECURITY, "PodSecurityConfiguration"):
         raise ValueError(f"{path}: plugins[0].configuration: expected PodSecurityConfiguration of {POD_SECURITY}")
     try:
         return _settings(path, msgspec.convert(document, PodSecurityConfiguration))

@@ -112,7 +112,7 @@ def _path_matches(pattern: str, path: str) -> bool:
 
 def read_policy(path: Path) -> Policy:
     """Read a policy file. Raises ValueError, whose message names the file and the field."""
-    policy = read(path, Policy, "audit.k8s.io/v1")
+    policy = read(path, Policy, "audit.k8s.io/v1", "Policy")
     check(path, [*_faults(policy)])
     return policy
 

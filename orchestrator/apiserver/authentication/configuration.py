@@ -102,7 +102,7 @@ class AuthenticationConfiguration(Part, frozen=True):
 
 def load(path: Path) -> AuthenticationConfiguration:
     """Read a file. Raises ValueError, whose message names the file and the fields."""
-    found = read(path, AuthenticationConfiguration, API_VERSION)
+    found = read(path, AuthenticationConfiguration, API_VERSION, "AuthenticationConfiguration")
     check(path, [*_faults(found)])
     return found
 

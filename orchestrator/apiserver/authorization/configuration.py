@@ -85,7 +85,7 @@ class Authorizers(msgspec.Struct, frozen=True):
 
 def load(path: Path) -> Authorizers:
     """Read a file. Raises ValueError, whose message names the file and the fields."""
-    found = read(path, AuthorizationConfiguration, API_VERSION)
+    found = read(path, AuthorizationConfiguration, API_VERSION, "AuthorizationConfiguration")
     check(path, [*_faults(found)])
     return Authorizers(tuple(one.type if one.webhook is None else asked(one.webhook) for one in found.authorizers))
 

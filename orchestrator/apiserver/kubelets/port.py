@@ -29,7 +29,7 @@ MAX_LINE_BYTES = 1024 * 1024
 """The maximum length of a request line, as at the API server: the command of an exec is in its query."""
 
 
-class _Called(Tell):
+class _Called(Tell, wire_name="orchestrator.apiserver.kubelets.port._Called"):
     """A message that says that the first client has connected to the listening socket."""
 
 

@@ -31,13 +31,13 @@ MAILBOX_FRAMES = OUTPUT_CREDIT * 2
 Open = OpenLog | OpenExec | OpenAttach | OpenPort
 
 
-class Follow(Ask[None]):
+class Follow(Ask[None], wire_name="orchestrator.apiserver.streaming.sink.Follow"):
     """Monitor this session's actor and end with it."""
 
     session: Ref[Any]
 
 
-class _Gone(Tell):
+class _Gone(Tell, wire_name="orchestrator.apiserver.streaming.sink._Gone"):
     """The session's actor ended, and all its messages have been processed."""
 
 

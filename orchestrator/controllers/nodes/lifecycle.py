@@ -34,7 +34,7 @@ PERIOD_SECONDS = 5.0
 LEASE_NAMESPACE = "kube-node-lease"
 
 
-class Monitor(Tell):
+class Monitor(Tell, wire_name="orchestrator.controllers.nodes.lifecycle.Monitor"):
     """Check the heartbeats of all nodes."""
 
 

@@ -32,7 +32,7 @@ FINISHED = "finished"
 REASON = "DeletionByPodGC"
 
 
-class Sweep(Tell):
+class Sweep(Tell, wire_name="orchestrator.controllers.nodes.pod_gc.Sweep"):
     """Look for pods of removed nodes and for surplus finished pods."""
 
 

@@ -41,11 +41,11 @@ class Filter(Protocol):
     async def put(self, rules: Ruleset | None, pods: Iterable[str]) -> None: ...
 
 
-class Sync(Tell):
+class Sync(Tell, wire_name="orchestrator.proxy.policy.enforcer.Sync"):
     """Bring the kernel's rules up to date."""
 
 
-class Retry(Tell):
+class Retry(Tell, wire_name="orchestrator.proxy.policy.enforcer.Retry"):
     """Try again to load the rules that the kernel refused."""
 
 

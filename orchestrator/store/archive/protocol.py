@@ -22,7 +22,7 @@ class Moment(msgspec.Struct, frozen=True, array_like=True):
     at: int
 
 
-class FindMoment(Ask[Moment]):
+class FindMoment(Ask[Moment], wire_name="orchestrator.store.archive.protocol.FindMoment"):
     """Finds the last revision up to the time ``at`` (Unix milliseconds), or the time of ``revision`` if it is not 0."""
 
     revision: int = 0

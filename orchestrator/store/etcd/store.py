@@ -87,19 +87,19 @@ HELD_EVENTS = 1_024
 T = TypeVar("T")
 
 
-class _Again(Tell):
+class _Again(Tell, wire_name="orchestrator.store.etcd.store._Again"):
     """A timer message: resend the frames that the mailboxes of watchers did not accept."""
 
 
-class _Progress(Tell):
+class _Progress(Tell, wire_name="orchestrator.store.etcd.store._Progress"):
     """A timer message: send progress frames to the watchers."""
 
 
-class _CompactNow(Tell):
+class _CompactNow(Tell, wire_name="orchestrator.store.etcd.store._CompactNow"):
     """A timer message: compact the history."""
 
 
-class _RenewLease(Tell):
+class _RenewLease(Tell, wire_name="orchestrator.store.etcd.store._RenewLease"):
     """A timer message: take a new etcd lease for the stored replies to requests that may be retried."""
 
 

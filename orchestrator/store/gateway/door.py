@@ -51,7 +51,7 @@ PUT = b"/v3/kv/put"
 Handler = Callable[[Any], Awaitable[Json]]
 
 
-class Listening(Ask[str]):
+class Listening(Ask[str], wire_name="orchestrator.store.gateway.door.Listening"):
     """Asks for the URL at which the gateway listens."""
 
 
