@@ -13,6 +13,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Encoded, Object
 from orchestrator.apiserver.keys import list_prefix, object_key
 from orchestrator.client.protocol import Identity, Options, Request, Response, Verb
+from orchestrator.store.protocol import WatchFrame
 
 _decode = msgspec.msgpack.Decoder().decode
 _encode = msgspec.msgpack.Encoder().encode
@@ -54,7 +55,7 @@ class Call:
         request: Request,
         resource: Resource,
         now: float,
-        subscriber: Ref[Any] | None = None,
+        subscriber: Ref[WatchFrame] | None = None,
         tag: str = "",
     ) -> None:
         self.identity = identity

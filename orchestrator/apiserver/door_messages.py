@@ -9,7 +9,8 @@ import msgspec
 from actors import Ask, Ref, Tell
 from orchestrator.api.custom.catalog import Definitions
 from orchestrator.apiserver.aggregation.definition import AggregatedApi, ServedBy
-from orchestrator.client.protocol import Identity, Origin, Target
+from orchestrator.client.node_requests import NodeRequest
+from orchestrator.client.protocol import ClientRequest, Identity, Origin, Target
 
 
 class Authenticated(msgspec.Struct, frozen=True, array_like=True):
@@ -220,7 +221,7 @@ class Define(Ask[Defined], wire_name="orchestrator.apiserver.door_messages.Defin
 class Located(msgspec.Struct, frozen=True, array_like=True):
     """The kubelet's ref, the pod's uid and the container; or ``status``, the error response."""
 
-    node: Ref[Any] | None = None
+    node: Ref[NodeRequest] | None = None
     pod_uid: str = ""
     container: str = ""
     status: dict[str, Any] | None = None
@@ -248,7 +249,7 @@ class Backend(msgspec.Struct, frozen=True, array_like=True):
     host: str = ""
     port: int = 0
     node: str = ""
-    kubelet: Ref[Any] | None = None
+    kubelet: Ref[NodeRequest] | None = None
     status: dict[str, Any] | None = None
 
 
@@ -281,3 +282,10 @@ class FindServer(Ask[FoundServer], wire_name="orchestrator.apiserver.door_messag
     identity: Identity
     verb: str
     target: Target
+
+
+AccessRequest = Authenticate | Authorize | MakeLink | OpenSession
+HistoryRequest = ReadHistory | ReadTimeline | FindPast
+RoutingRequest = Locate | FindBackend | FindServer
+ServerRequest = ClientRequest | AccessRequest | HistoryRequest | RoutingRequest | Fetch | Define | Report
+"""The messages that clients and the HTTP server send to the API server's actor."""

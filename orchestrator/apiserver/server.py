@@ -11,9 +11,9 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, assert_never
 
-from actors import Actor, Exit, Ref, Refused
+from actors import Actor, Exit, Ref
 from orchestrator.api.custom.catalog import Catalog
 from orchestrator.api.schema import schema
 from orchestrator.api.usage import Measure
@@ -52,6 +52,7 @@ from orchestrator.apiserver.door_messages import (
     ReadHistory,
     ReadTimeline,
     Report,
+    ServerRequest,
 )
 from orchestrator.apiserver.endpoint_reconciler import RECONCILE_SECONDS, EndpointReconciler
 from orchestrator.apiserver.first_objects import FirstObjects
@@ -92,8 +93,10 @@ from orchestrator.apiserver.writes.queue import Queue
 from orchestrator.apiserver.writes.requests import Requests
 from orchestrator.apiserver.writes.stages import Stages
 from orchestrator.apiserver.writes.write import Auditor
+from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.protocol import ApiRequest, BatchRequest, Response, Verb
-from orchestrator.store.protocol import Changes, Unwatch, Watch, WatchCredit, WatchEnded
+from orchestrator.store.archive.protocol import RecorderRequest
+from orchestrator.store.protocol import Changes, StoreRequest, Unwatch, Watch, WatchCredit, WatchEnded, WatchFrame
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.audit.audit import Audit
@@ -114,14 +117,14 @@ class ApiServer(Actor):
 
     def __init__(
         self,
-        store: Ref[Any],
+        store: Ref[StoreRequest],
         config: ServerConfig,
         *,
         tokens: Tokens | None = None,
-        nodes: Callable[[str], Ref[Any]] | None = None,
+        nodes: Callable[[str], Ref[NodeRequest]] | None = None,
         client_ca: str = "",
         measure: Measure | None = None,
-        recorder: Ref[Any] | None = None,
+        recorder: Ref[RecorderRequest] | None = None,
         plugins: Sequence[Plugin] = (),
         auditors: Sequence[Auditor] = (),
     ) -> None:
@@ -314,7 +317,7 @@ class ApiServer(Actor):
     def _new_uid(self) -> str:
         return new_uid(self.context.random)
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: ServerRequest | WatchFrame) -> Any:
         match message:
             case ApiRequest() if self._entry is not None and self._entry.defers(message):
                 return self.context.later(self._entry.first(message))
@@ -371,7 +374,7 @@ class ApiServer(Actor):
                     return self.context.later(self._redefined(message, self._definition_changed))
                 return self._defined(message)
             case _:
-                raise Refused("unknown", f"expected a request, found {type(message).__name__}")
+                assert_never(message)
         return None
 
     def _defined(self, message: Define) -> Defined:

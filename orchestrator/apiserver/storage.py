@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from actors import AskTimeout, Down, MailboxFull, Ref, Refused
 from orchestrator.apimachinery import errors
@@ -20,9 +20,11 @@ from orchestrator.store.protocol import (
     Range,
     RangeReply,
     Result,
+    StoreRequest,
     Txn,
     Value,
     Watch,
+    WatchControl,
     WatchReply,
 )
 
@@ -50,11 +52,11 @@ class Storage:
     converts = False
     """Whether what is read was converted by a webhook (``conversion.reading``)."""
 
-    def __init__(self, store: Ref[Any]) -> None:
+    def __init__(self, store: Ref[StoreRequest]) -> None:
         self._store = store
 
     @property
-    def store(self) -> Ref[Any]:
+    def store(self) -> Ref[StoreRequest]:
         return self._store
 
     async def converted(self, values: Sequence[Value]) -> Sequence[Value]:
@@ -117,7 +119,7 @@ class Storage:
     async def watch(self, watch: Watch) -> WatchReply:
         return await self._ask(self._store.ask(watch, STORE_SECONDS))
 
-    async def tell(self, message: Any) -> None:
+    async def tell(self, message: WatchControl) -> None:
         await self._store.tell(message)
 
     async def _ask(self, asked: Awaitable[R]) -> R:

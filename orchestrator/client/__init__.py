@@ -13,6 +13,7 @@ In reading order:
 - ``view`` (one object), ``cache``, ``subscription``, ``reflector`` (list and watch), ``informer`` (updates one cache),
   ``informers`` (one cache of each kind per process)
 - ``workqueue``, ``recorder`` (Events), ``election``, ``fake`` (an API server for tests)
+- ``node_requests`` (what the API server asks of a kubelet), with ``node``, ``node_images`` and ``node_usage``
 
 The next package on the path of a request is ``controllers``.
 """

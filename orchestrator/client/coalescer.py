@@ -10,7 +10,6 @@ import asyncio
 import contextvars
 from collections.abc import Iterator
 from itertools import chain, islice
-from typing import Any
 
 from actors import Ref
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Batch, BatchReply, BatchRequest, Response
@@ -27,7 +26,7 @@ class Coalescer:
 
     __slots__ = ("_api", "_context", "_exchanges", "_waiting")
 
-    def __init__(self, api: Ref[Any]) -> None:
+    def __init__(self, api: Ref[BatchRequest]) -> None:
         self._api = api
         self._context = contextvars.copy_context()
         self._waiting: list[_Asked] = []

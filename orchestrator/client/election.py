@@ -7,7 +7,7 @@ compares timestamps of the Lease with its clock, so the candidates' clocks may d
 from __future__ import annotations
 
 import asyncio
-from typing import Any
+from typing import Any, Never, assert_never
 
 from actors import Actor, Ref, Tell
 from actors.supervision import ChildSpec
@@ -54,7 +54,7 @@ class Election(Actor):
         self._name = name
         self._identity = identity
         self._spec = spec
-        self._child: Ref[Any] | None = None
+        self._child: Ref[Never] | None = None
         self._renewed = 0.0
         self._seen: tuple[str, str] = ("", "")
         """The holder and renewal time last read; ``_seen_at`` is when they first appeared, on our clock."""
@@ -63,7 +63,7 @@ class Election(Actor):
     async def start(self) -> None:
         self.context.ref.tell_nowait(Attempt())
 
-    async def receive(self, message: Any) -> None:
+    async def receive(self, message: Attempt | Outcome | Expire) -> None:
         match message:
             case Attempt():
                 # The attempt runs in a task, so that an unresponsive server cannot keep a leader from stepping down.
@@ -73,6 +73,8 @@ class Election(Actor):
             case Expire(renewed=renewed):
                 if renewed == self._renewed:
                     await self._follow(False)
+            case _:
+                assert_never(message)
 
     async def stop(self, exit: Any) -> None:
         if self._child is None:

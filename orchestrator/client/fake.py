@@ -6,7 +6,7 @@ It has no authorization and no validation. It has what clients rely on: growing 
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, assert_never
 
 import msgspec
 
@@ -21,6 +21,7 @@ from orchestrator.client.protocol import (
     ApiRequest,
     BatchReply,
     BatchRequest,
+    ClientRequest,
     Options,
     PatchType,
     Request,
@@ -29,7 +30,7 @@ from orchestrator.client.protocol import (
     Verb,
     Want,
 )
-from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, Value, WatchCredit, WatchEnded
+from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, Value, WatchCredit, WatchEnded, WatchFrame
 
 HISTORY = 10_000
 """The most events that are kept for watches that start at an earlier revision."""
@@ -38,7 +39,7 @@ FINALIZER_OF = {"Foreground": "foregroundDeletion", "Orphan": "orphan"}
 
 
 class _Watcher(msgspec.Struct):
-    subscriber: Ref[Any]
+    subscriber: Ref[WatchFrame]
     tag: str
     prefix: str
     selector: Selector
@@ -63,7 +64,7 @@ class FakeApi(Actor):
         self._pending: list[Event] = []
         self._promised = False
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: ClientRequest | Progress) -> Any:
         match message:
             case Progress():
                 self._promised = False
@@ -81,7 +82,7 @@ class FakeApi(Actor):
             case WatchCredit():
                 return None
             case _:
-                return None
+                assert_never(message)
         self._tell()
         return reply
 

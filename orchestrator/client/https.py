@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import Any, TypeVar
+from typing import TypeVar
 from urllib.parse import urlencode
 
 import aiohttp
@@ -22,8 +22,8 @@ from orchestrator.apimachinery.encoded import Object, decode_part, encode, encod
 from orchestrator.client.credentials import build_authorization_headers, create_tls_context, load_client_certificate
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kubeconfig import Access
-from orchestrator.client.protocol import Options, Request, Response, Target, Verb
-from orchestrator.store.protocol import Changes, Event, Refusal, Value, WatchEnded
+from orchestrator.client.protocol import ClientRequest, Options, Request, Response, Target, Verb
+from orchestrator.store.protocol import Changes, Event, Refusal, Value, WatchEnded, WatchFrame
 
 REQUEST_SECONDS = 60.0
 """Timeout of one request."""
@@ -89,7 +89,7 @@ class HttpTransport:
         return self._access
 
     @property
-    def server(self) -> Ref[Any] | None:
+    def server(self) -> Ref[ClientRequest] | None:
         return None  # There is no actor to monitor: the stream of a watch ends with its server.
 
     @property
@@ -140,7 +140,7 @@ class HttpTransport:
 
         return list(await asyncio.gather(*(one(request) for request in requests)))
 
-    async def watch(self, request: Request, subscriber: Ref[Any], tag: str) -> HttpSubscription:
+    async def watch(self, request: Request, subscriber: Ref[WatchFrame], tag: str) -> HttpSubscription:
         answer = await self._somewhere("watch", True, lambda access: self._stream(access, request))
         if answer.status >= 400:
             refused = _decoded(await answer.read(), answer.status)
@@ -196,7 +196,7 @@ class HttpTransport:
         return headers | build_authorization_headers(self._access)
 
     async def _read(
-        self, answer: aiohttp.ClientResponse, target: Target, subscriber: Ref[Any], number: int, tag: str
+        self, answer: aiohttp.ClientResponse, target: Target, subscriber: Ref[WatchFrame], number: int, tag: str
     ) -> None:
         """Send the subscriber the events of the stream until it ends; those that arrive together make one frame."""
         reason, message = Refusal.STOPPED, "the server ended the stream"

@@ -15,8 +15,8 @@ from orchestrator.apimachinery.encoded import Encoded
 from orchestrator.apimachinery.interned import interned_at
 from orchestrator.client.cache import Change, MutableCache
 from orchestrator.client.client import Client, Listing
-from orchestrator.client.messages import Hasten, Subscribed, Synced
-from orchestrator.client.reflector import Query, Reflector
+from orchestrator.client.messages import Hasten, InformerRequest, Subscribed, Synced
+from orchestrator.client.reflector import Query, Reflector, ReflectorMessage
 from orchestrator.client.subscription import Subscriptions
 from orchestrator.store.protocol import Changes, Event
 
@@ -45,7 +45,7 @@ class Informer(Reflector):
         self._patience = RETRY_FLUSH_SECONDS
         self._waiting: list[asyncio.Future[int]] = []
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: InformerRequest | Flush | ReflectorMessage) -> Any:
         match message:
             case Changes():
                 await self._changes(message)

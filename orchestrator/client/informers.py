@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any
 
 import msgspec
 
@@ -12,10 +11,10 @@ from orchestrator.client.cache import Cache, CacheStatistics, Index, MutableCach
 from orchestrator.client.client import Client
 from orchestrator.client.informer import Informer
 from orchestrator.client.kinds import Kind
-from orchestrator.client.messages import Hasten, Subscribed, Synced
+from orchestrator.client.messages import Enqueue, Hasten, InformerRequest, Subscribed, Synced
 from orchestrator.client.subscription import Keys, Subscriptions
 
-Spawn = Callable[[Callable[[], Informer], str], Awaitable[Ref[Any]]]
+Spawn = Callable[[Callable[[], Informer], str], Awaitable[Ref[InformerRequest]]]
 """Starts a supervised informer with a name. The composition root decides its parent."""
 
 
@@ -26,7 +25,7 @@ SYNC_SECONDS = 60.0
 class _Feed(msgspec.Struct):
     cache: MutableCache
     subscriptions: Subscriptions
-    informer: Ref[Any] | None = None
+    informer: Ref[InformerRequest] | None = None
     starting: bool = False
 
 
@@ -49,7 +48,7 @@ class Informers:
             await self._start(feed)
         return feed.cache
 
-    async def subscribe(self, kind: Kind, ref: Ref[Any], keys: Keys, tag: str = "") -> Cache:
+    async def subscribe(self, kind: Kind, ref: Ref[Enqueue], keys: Keys, tag: str = "") -> Cache:
         """Send ``ref`` an ``Enqueue`` for each existing object and each later change; the pure ``keys`` gives its keys.
 
         A second subscription with the same ref and tag replaces the first, as after a restart.
@@ -76,11 +75,11 @@ class Informers:
         if feed is not None and feed.informer is not None:
             feed.informer.tell_nowait(Hasten())
 
-    def knows(self, ref: Ref[Any]) -> bool:
+    def knows(self, ref: Ref[Enqueue]) -> bool:
         """Whether ``ref`` has a subscription. An actor that finds one while it starts has been restarted."""
         return ref.path in self._subscribers
 
-    def unsubscribe(self, ref: Ref[Any]) -> None:
+    def unsubscribe(self, ref: Ref[Enqueue]) -> None:
         self._subscribers.discard(ref.path)
         for feed in self._feeds.values():
             feed.subscriptions.remove(ref.path)

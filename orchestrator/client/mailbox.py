@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable
-from typing import Any
+from typing import TypeVar
 
 from actors import AskCycle, AskTimeout, Down, MailboxFull, Ref, Refused, current
 from orchestrator.apimachinery import errors
@@ -13,13 +13,14 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.protocol import (
     ApiRequest,
     Batch,
+    ClientRequest,
     Identity,
     Request,
     Response,
     Verb,
 )
 from orchestrator.client.requests import because
-from orchestrator.store.protocol import Unwatch, WatchCredit
+from orchestrator.store.protocol import Unwatch, WatchCredit, WatchFrame
 
 REQUEST_SECONDS = 60.0
 """The timeout of one request. It equals the API server's own default."""
@@ -28,13 +29,15 @@ READ_ATTEMPTS = 3
 """The most attempts for a read if the API server ends before it answers. A retry waits for the restarted server."""
 UNAVAILABLE = 503
 
+R = TypeVar("R")
+
 
 class MailboxSubscription:
     """A watch that the store serves. Credit and cancellation are sent to the API server, which forwards them."""
 
     __slots__ = ("_api", "_watch")
 
-    def __init__(self, api: Ref[Any], watch: int) -> None:
+    def __init__(self, api: Ref[ClientRequest], watch: int) -> None:
         self._api = api
         self._watch = watch
 
@@ -62,7 +65,7 @@ class MailboxTransport:
 
     def __init__(
         self,
-        api: Ref[Any],
+        api: Ref[ClientRequest],
         identity: Identity,
         coalescer: Coalescer | None = None,
         *,
@@ -74,7 +77,7 @@ class MailboxTransport:
         self._timeout = timeout_seconds
 
     @property
-    def server(self) -> Ref[Any]:
+    def server(self) -> Ref[ClientRequest]:
         return self.api
 
     @property
@@ -106,7 +109,7 @@ class MailboxTransport:
         responses: list[Response] = await _answer(sent, f"batch of {len(requests)}")
         return responses
 
-    async def watch(self, request: Request, subscriber: Ref[Any], tag: str) -> MailboxSubscription:
+    async def watch(self, request: Request, subscriber: Ref[WatchFrame], tag: str) -> MailboxSubscription:
         response = await self._ask(ApiRequest(self._identity, request, subscriber, tag), "watch")
         if response.code >= 400:
             raise errors.from_status(decode_part(response.body))
@@ -115,11 +118,11 @@ class MailboxTransport:
     async def close(self) -> None:
         return None
 
-    async def _ask(self, message: Any, what: str) -> Any:
+    async def _ask(self, message: ApiRequest, what: str) -> Response:
         return await _answer(self.api.ask(message, timeout=self._timeout), what)
 
 
-async def _answer(asked: Awaitable[Any], what: str) -> Any:
+async def _answer(asked: Awaitable[R], what: str) -> R:
     try:
         return await asked
     except (AskTimeout, Down, MailboxFull, AskCycle, Refused) as failure:

@@ -30,3 +30,7 @@ class Subscribed(Tell, wire_name="orchestrator.client.messages.Subscribed"):
 
 class Hasten(Tell, wire_name="orchestrator.client.messages.Hasten"):
     """Ask the server for its revision now, instead of waiting for the next periodic progress frame."""
+
+
+InformerRequest = Synced | Subscribed | Hasten
+"""The messages that other actors send to an informer."""

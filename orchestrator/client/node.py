@@ -11,8 +11,6 @@ A session that cannot be opened raises ``Refused`` with the code "not-found" (no
 
 from __future__ import annotations
 
-from typing import Any
-
 import msgspec
 
 from actors import Ask, Ref, Tell
@@ -29,7 +27,7 @@ STDERR = 2
 
 
 class Opened(msgspec.Struct, frozen=True, array_like=True):
-    session: Ref[Any]
+    session: Ref[SessionInput]
     """The actor of the session."""
 
 
@@ -38,7 +36,7 @@ class OpenLog(Ask[Opened], wire_name="orchestrator.client.node.OpenLog"):
 
     pod_uid: str
     container: str
-    subscriber: Ref[Any]
+    subscriber: Ref[SessionOutput]
     previous: bool = False
     follow: bool = False
     timestamps: bool = False
@@ -54,7 +52,7 @@ class OpenExec(Ask[Opened], wire_name="orchestrator.client.node.OpenExec"):
     pod_uid: str
     container: str
     command: list[str]
-    subscriber: Ref[Any]
+    subscriber: Ref[SessionOutput]
     stdin: bool = False
     stdout: bool = True
     stderr: bool = True
@@ -66,7 +64,7 @@ class OpenAttach(Ask[Opened], wire_name="orchestrator.client.node.OpenAttach"):
 
     pod_uid: str
     container: str
-    subscriber: Ref[Any]
+    subscriber: Ref[SessionOutput]
     stdin: bool = False
     stdout: bool = True
     stderr: bool = True
@@ -78,7 +76,7 @@ class OpenPort(Ask[Opened], wire_name="orchestrator.client.node.OpenPort"):
 
     pod_uid: str
     port: int
-    subscriber: Ref[Any]
+    subscriber: Ref[SessionOutput]
 
 
 class Output(Tell, wire_name="orchestrator.client.node.Output"):
@@ -114,3 +112,9 @@ class Credit(Tell, wire_name="orchestrator.client.node.Credit"):
 
 class Hangup(Tell, wire_name="orchestrator.client.node.Hangup"):
     """The subscriber has left: end the session. The program of an exec is killed."""
+
+
+SessionInput = Input | InputEnd | Resize | Credit | Hangup
+"""The messages that a subscriber sends to its session."""
+SessionOutput = Output | Finished | Credit
+"""The messages that a session sends to its subscriber."""

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from actors import Ref
-from orchestrator.client.node import Finished, OpenAttach, OpenExec, OpenLog, OpenPort
+from orchestrator.client.node import Finished, OpenAttach, OpenExec, OpenLog, OpenPort, SessionOutput
 from orchestrator.client.node_images import LoadImages
 
 SESSION = "podium/v1/session"
@@ -81,7 +81,7 @@ def begin(message: Open) -> Begin:
     return Begin(_OPENING_NAMES[type(message)], fields)
 
 
-def opening(frame: Begin, subscriber: Ref[Any]) -> Open:
+def opening(frame: Begin, subscriber: Ref[SessionOutput]) -> Open:
     """The message that asks the kubelet to open the session. Raises ``ValueError`` for an unknown type or field."""
     kind = OPENINGS.get(frame.message)
     if kind is None:

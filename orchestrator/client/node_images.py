@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import msgspec
 
 from actors import Ask, Ref
-from orchestrator.client.node import Opened
+from orchestrator.client.node import Opened, SessionOutput
 
 
 class Image(msgspec.Struct, frozen=True):
@@ -41,7 +39,7 @@ class LoadImages(Ask[Opened], wire_name="orchestrator.client.node_images.LoadIma
     Every runtime that stores images accepts the format of ``docker save``.
     """
 
-    subscriber: Ref[Any]
+    subscriber: Ref[SessionOutput]
 
 
 class RemoveImage(Ask[None], wire_name="orchestrator.client.node_images.RemoveImage"):

@@ -9,12 +9,12 @@ Watches are granted by the API server and served by the store: the subscriber ge
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Any
 
 import msgspec
 
 from actors import Ask, Ref
 from orchestrator.apimachinery.encoded import Encoded
+from orchestrator.store.protocol import WatchControl, WatchFrame
 
 MAX_BATCH_REQUESTS = 512
 """The maximum number of requests in one ``BatchRequest``. A caller with more must split them."""
@@ -162,7 +162,7 @@ class Origin(msgspec.Struct, frozen=True, array_like=True, gc=False):
 class ApiRequest(Ask[Response], wire_name="orchestrator.client.protocol.ApiRequest"):
     identity: Identity
     request: Request
-    subscriber: Ref[Any] | None = None
+    subscriber: Ref[WatchFrame] | None = None
     """Who gets the ``Changes`` of a watch."""
     tag: str = ""
     origin: Origin | None = None
@@ -191,3 +191,7 @@ class BatchRequest(Ask[BatchReply], wire_name="orchestrator.client.protocol.Batc
     """
 
     batches: list[Batch]
+
+
+ClientRequest = ApiRequest | BatchRequest | WatchControl
+"""The messages that a client sends to the API server's actor."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Sequence
 from sys import intern
-from typing import Any
+from typing import assert_never
 
 import msgspec
 
@@ -81,7 +81,7 @@ def record(about: Involved, type: str, reason: str, message: str, *, action: str
 class Recorder:
     """The interface for components. ``event`` and ``events`` never wait and never fail."""
 
-    def __init__(self, writer: Ref[Any] | None) -> None:
+    def __init__(self, writer: Ref[Record | Records] | None) -> None:
         self._writer = writer
 
     def event(self, about: Involved, type: str, reason: str, message: str, *, action: str = "") -> None:
@@ -115,7 +115,7 @@ class EventWriter(Actor):
         self._scheduled = False
         self._dropped = 0
 
-    async def receive(self, message: Any) -> None:
+    async def receive(self, message: Record | Records | Flush) -> None:
         match message:
             case Record():
                 self._take(message)
@@ -124,6 +124,8 @@ class EventWriter(Actor):
                     self._take(record)
             case Flush():
                 await self._flush()
+            case _:
+                assert_never(message)
 
     def _take(self, record: Record) -> None:
         about = record.about

@@ -10,7 +10,7 @@ A subclass says which objects it follows (``_query``) and what it does with a li
 from __future__ import annotations
 
 from collections.abc import Awaitable
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, assert_never
 
 from actors import Actor, Down, ReceiveTimeout, Tell
 from actors.exit import Exit
@@ -20,7 +20,7 @@ from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import Kind
 from orchestrator.client.transport import Subscription
-from orchestrator.store.protocol import Changes, Event, Refusal, WatchEnded
+from orchestrator.store.protocol import Changes, Event, Refusal, WatchEnded, WatchFrame
 
 CREDIT_FRAMES = 16
 """After handling this many frames, the reflector lets the server send as many more (its credit).
@@ -51,6 +51,9 @@ class Query(NamedTuple):
     namespace: str = ""
     labels: str = ""
     fields: str = ""
+
+
+ReflectorMessage = WatchFrame | Open | Down | ReceiveTimeout
 
 
 class Reflector(Actor):
@@ -89,7 +92,7 @@ class Reflector(Actor):
             self.context.receive_timeout(SILENCE_SECONDS)
         self.context.ref.tell_nowait(Open(0))
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: ReflectorMessage) -> Any:
         match message:
             case Changes():
                 await self._changes(message)
@@ -102,6 +105,8 @@ class Reflector(Actor):
                 await self._reopen(str(message))
             case ReceiveTimeout():
                 await self._check_silence()
+            case _:
+                assert_never(message)
 
     async def stop(self, exit: Exit) -> None:
         if self._watch is not None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby
-from typing import Any
 
 from actors import Ref
 from orchestrator.client.cache import Change, MutableCache
@@ -83,7 +82,7 @@ class Subscriber:
 
     __slots__ = ("_idle", "_keys", "_notified", "_pending", "keys", "ref")
 
-    def __init__(self, ref: Ref[Any], keys: Keys) -> None:
+    def __init__(self, ref: Ref[Enqueue], keys: Keys) -> None:
         self.ref = ref
         self.keys = keys
         self._idle: Callable[[], bool] | None = keys.idle if isinstance(keys, KeysUnless) else None
@@ -131,7 +130,7 @@ class Subscriptions:
         """The subscribers with ``OwnerKeys``; ``_plain`` holds the rest."""
         self._by_owner: dict[str, list[Subscriber]] = {}
 
-    def add(self, ref: Ref[Any], keys: Keys, tag: str = "") -> None:
+    def add(self, ref: Ref[Enqueue], keys: Keys, tag: str = "") -> None:
         """Notify ``ref`` of every object in the cache and of all later changes."""
         subscriber = Subscriber(ref, keys)
         self._subscribers[(ref.path, tag)] = subscriber

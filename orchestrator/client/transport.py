@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any, Protocol
+from typing import Protocol
 
 from actors import Ref
-from orchestrator.client.protocol import Request, Response
+from orchestrator.client.protocol import ClientRequest, Request, Response
+from orchestrator.store.protocol import WatchFrame
 
 
 class Subscription(Protocol):
@@ -27,7 +28,7 @@ class Transport(Protocol):
     """Sends requests. Response codes of 400 and more are returned; only a missing reply raises ``TransportError``."""
 
     @property
-    def server(self) -> Ref[Any] | None:
+    def server(self) -> Ref[ClientRequest] | None:
         """The API server's actor, or None if it is not an actor. Subscribers monitor it: their watches end with it."""
         ...
 
@@ -42,7 +43,7 @@ class Transport(Protocol):
         """Send at most ``MAX_BATCH_REQUESTS`` writes; there is one response for each, in order."""
         ...
 
-    async def watch(self, request: Request, subscriber: Ref[Any], tag: str) -> Subscription:
+    async def watch(self, request: Request, subscriber: Ref[WatchFrame], tag: str) -> Subscription:
         """Send ``subscriber`` ``Changes`` with this tag, then at most one ``WatchEnded``. Raises ``StatusError``."""
         ...
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from typing import Any
 
 from actors import Actor, ChildSpec
 from orchestrator.client.definitions import definition_of
@@ -37,8 +36,8 @@ class Addons(Actor):
     async def start(self) -> None:
         self._definitions = await self._informers.subscribe(CUSTOMRESOURCEDEFINITIONS, self.context.ref, _established)
 
-    async def receive(self, message: Any) -> None:
-        if not isinstance(message, Enqueue) or not message.keys or not self._waiting:
+    async def receive(self, message: Enqueue) -> None:
+        if not message.keys or not self._waiting:
             return
         kinds = defined(self._definitions.list())
         for make in tuple(self._waiting):

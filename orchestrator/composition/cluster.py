@@ -33,11 +33,13 @@ from actors.remoting.process import NodeProcess
 from actors.system import Tap
 from orchestrator.apimachinery import interned
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apiserver.door_messages import ServerRequest
 from orchestrator.apiserver.http.door import HttpDoor
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.client import Client
 from orchestrator.client.election import Election
 from orchestrator.client.kinds import NODES, STORAGECLASSES
+from orchestrator.client.messages import InformerRequest
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventWriter
 from orchestrator.composition import membership
@@ -54,8 +56,11 @@ from orchestrator.composition.specs import RESTART_BACKOFF, RESTARTS, group, mem
 from orchestrator.composition.stager import stage_controllers
 from orchestrator.controllers.registry import CONTROLLERS
 from orchestrator.daemon.config import ClusterConfig, document
+from orchestrator.kubelet.messages import KubeletRequest
+from orchestrator.store.group import MemberLost
 from orchestrator.store.log import Log
 from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.protocol import MembershipRequest, StoreRequest
 from orchestrator.store.retention import DEFAULT_RETENTION
 from orchestrator.store.sealing import SealedLog, load_keys
 from orchestrator.store.sqlite_log import SqliteLog
@@ -126,7 +131,8 @@ class Cluster:
 
     async def __aenter__(self) -> Cluster:
         await self.system.__aenter__()
-        self.store, self.api = self.system.ref("server/store"), self.system.ref("server/apiserver")
+        self.store: Ref[StoreRequest | MembershipRequest | MemberLost] = self.system.ref("server/store")
+        self.api: Ref[ServerRequest] = self.system.ref("server/apiserver")
         self.mailboxes = Mailboxes(self.api)
         self.components = Components(
             self.system,
@@ -437,7 +443,7 @@ class Cluster:
         return group(one_for_one, member_spec(lambda: Metrics(lambda: (*names, *joined), find), "collector"))
 
     @cached_property
-    def _node(self) -> Callable[[str], Ref[Any]]:
+    def _node(self) -> Callable[[str], Ref[KubeletRequest]]:
         """A function from a node's name to its kubelet's ref. It does not keep the ``Cluster`` alive."""
         system, config = self.system, self.config
         return lambda name: membership.node_ref(system, config, name)
@@ -459,7 +465,7 @@ class Cluster:
             lambda: EventWriter(client, EVENT_SOURCES[name]), name=name, mailbox=EVENTS_MAILBOX, backoff=RESTART_BACKOFF
         )
 
-    async def _spawn_informer(self, make: Callable[[], Actor], name: str) -> Ref[Any]:
+    async def _spawn_informer(self, make: Callable[[], Actor], name: str) -> Ref[InformerRequest]:
         spec = member_spec(make, name)
         ref = await self.system.spawn(spec, parent=self.system.ref("informers"))
         self._informer_specs.append(spec)

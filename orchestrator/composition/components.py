@@ -19,6 +19,7 @@ from orchestrator.apimachinery.encoded import Encoded, Object
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.apiserver.certs import Pair, make_ca, make_serving
 from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.door_messages import ServerRequest
 from orchestrator.apiserver.flags import server_settings
 from orchestrator.apiserver.http.door import HttpDoor
 from orchestrator.apiserver.signing import kubelet_of, sign_spec
@@ -130,7 +131,7 @@ class Components:
 
         The function holds only the ref of the metrics collector, so it does not keep this object alive.
         """
-        collector = self._ref("metrics/collector")
+        collector: Ref[MeasureNow] = self._system.ref("metrics/collector", self._home)
 
         async def ask() -> Usage:
             """Ask the collector for the usage. The result is empty if the collector does not answer."""
@@ -171,8 +172,9 @@ class Components:
             return
         meta = pod.metadata
         message = Isolate(meta.namespace, meta.name, meta.labels or {}, addresses)
+        enforcer: Ref[Isolate] = self._system.ref("network/policies", self._home)
         with suppress(ActorError):
-            await self._ref("network/policies").ask(message, ISOLATE_SECONDS)
+            await enforcer.ask(message, ISOLATE_SECONDS)
 
     def _scheduler(self) -> Make:
         client = self.client_for(component("system:kube-scheduler"))
@@ -207,15 +209,16 @@ class Components:
         """Read ``target`` from an aggregated API server as the user ``who``. Raises ``StatusError``."""
         from orchestrator.apiserver.aggregation.reading import read  # imported late: few clusters need it
 
-        api, proxy = self._ref("server/apiserver"), self.server_config.front_proxy
-        return await read(api, who, proxy, self._system.clock, target, query)
+        return await read(
+            self._find_api_server(), who, self.server_config.front_proxy, self._system.clock, target, query
+        )
 
     def _door(self) -> Make | None:
         if self._config.listen is None:
             return None
         host, port = self._config.listen
         return lambda: self._make_door(
-            self._ref("server/apiserver"),
+            self._find_api_server(),
             self.server_config,
             host=host,
             port=port,
@@ -244,14 +247,15 @@ class Components:
         return pair.certificate, pair.key
 
     async def _ask_report(self) -> Object:
-        report: Object = await self._ref("report").ask(ReportNow(), REPORT_SECONDS)
+        reporter: Ref[ReportNow] = self._system.ref("report", self._home)
+        report: Object = await reporter.ask(ReportNow(), REPORT_SECONDS)
         return report
 
     def recorder(self, name: str) -> Recorder:
         """The recorder that writes through the event writer ``name``, shared by all its users."""
         if name not in self._recorders:
-            self._recorders[name] = Recorder(self._ref(f"events/{name}"))
+            self._recorders[name] = Recorder(self._system.ref(f"events/{name}", self._home))
         return self._recorders[name]
 
-    def _ref(self, path: str) -> Ref[Any]:
-        return self._system.ref(path, self._home)
+    def _find_api_server(self) -> Ref[ServerRequest]:
+        return self._system.ref("server/apiserver", self._home)

@@ -6,7 +6,6 @@ It does not matter who created the Node. Nodes of other machines are skipped, be
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any
 
 from actors import Actor
 from orchestrator.client.cache import Cache
@@ -49,10 +48,9 @@ class Fleet(Actor):
 
         self._cache = await self._informers.subscribe(NODES, self.context.ref, keys)
 
-    async def receive(self, message: Any) -> None:
-        if isinstance(message, Enqueue):
-            for name in message.keys:
-                await self._follow(name)
+    async def receive(self, message: Enqueue) -> None:
+        for name in message.keys:
+            await self._follow(name)
 
     async def _follow(self, name: str) -> None:
         view = self._cache.get_key(name)

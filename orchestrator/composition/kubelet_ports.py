@@ -7,12 +7,13 @@ import ssl
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Any
 
 from actors import ChildSpec, Ref
 from actors.log import Log
 from orchestrator.apiserver.door_messages import Backend
 from orchestrator.client.client import Client
+from orchestrator.client.node_requests import NodeRequest
+from orchestrator.client.protocol import ApiRequest
 from orchestrator.composition.specs import member_spec
 from orchestrator.daemon.ports import free_port
 
@@ -52,7 +53,11 @@ class KubeletPorts:
         return {name: listener.getsockname()[1] for name, listener in self._listeners.items()}
 
     def specs(
-        self, api: Ref[Any], find: Callable[[str], Ref[Any]], clients: Mapping[str, Client], make_tls: MakeTls
+        self,
+        api: Ref[ApiRequest],
+        find: Callable[[str], Ref[NodeRequest]],
+        clients: Mapping[str, Client],
+        make_tls: MakeTls,
     ) -> Iterable[ChildSpec]:
         """The actors that serve the ports. ``clients`` has the API client of each node."""
         from orchestrator.apiserver.kubelets.port import KubeletPort

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Iterable
-from typing import Any
+from typing import assert_never
 
 from actors import Actor, Tell
 from orchestrator.apimachinery.errors import StatusError
@@ -64,7 +64,7 @@ class Machines(Actor):
         self._cache = await self._informers.subscribe(NODES, self.context.ref, keys)
         self.context.ref.tell_nowait(Note())  # A node may have been deleted while this process was not running.
 
-    async def receive(self, message: Any) -> None:
+    async def receive(self, message: Enqueue | Note) -> None:
         match message:
             case Enqueue(keys=names):
                 for name in names:
@@ -72,6 +72,8 @@ class Machines(Actor):
                 await self._note()
             case Note():
                 await self._note()
+            case _:
+                assert_never(message)
 
     async def _follow(self, name: str) -> None:
         if self._cache.get_key(name) is None:

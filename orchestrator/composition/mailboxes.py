@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from actors import Ref
 from orchestrator.client.coalescer import Coalescer
 from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.client.protocol import Identity
+from orchestrator.client.protocol import ClientRequest, Identity
 
 
 class Mailboxes:
     """One per process. It batches the writes that the process's clients make in one event loop iteration."""
 
-    def __init__(self, api: Ref[Any]) -> None:
+    def __init__(self, api: Ref[ClientRequest]) -> None:
         self._api = api
         self._coalescer = Coalescer(api)
 

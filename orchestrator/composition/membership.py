@@ -10,16 +10,17 @@ from __future__ import annotations
 import re
 from pathlib import Path
 from sys import intern
-from typing import Any, NamedTuple
+from typing import NamedTuple, assert_never
 
 from actors import Actor, AskTimeout, Backoff, Down, Ref, Refused, System, Tell, Unpackable
 from actors.remoting.errors import FrameTooLarge
 from actors.remoting.network import Network
 from actors.remoting.security import Security, Tls
 from orchestrator.daemon.config import ClusterConfig
+from orchestrator.kubelet.messages import KubeletRequest
 from orchestrator.raft.settings import Settings
 from orchestrator.store.group import ELECTION_TICKS, HEARTBEAT_TICKS, TICK_SECONDS, FromMember, Group, MemberLost
-from orchestrator.store.protocol import Get
+from orchestrator.store.protocol import Get, StoreRequest
 
 STORE = "server/store"
 QUORUM_SECONDS = 300.0
@@ -58,7 +59,7 @@ def node_names(config: ClusterConfig) -> list[str]:
     return [intern(f"{place}-{number + 1}") for number in range(config.nodes)]
 
 
-def node_ref(system: System, config: ClusterConfig, name: str) -> Ref[Any]:
+def node_ref(system: System, config: ClusterConfig, name: str) -> Ref[KubeletRequest]:
     """The kubelet of the node ``name``, at whichever member it runs."""
     found = NODE.fullmatch(name) if config.member else None
     return system.ref(f"nodes/{name}", node=system_name(int(found[1])) if found else None)
@@ -71,7 +72,7 @@ class _Look(Tell, wire_name="orchestrator.composition.membership._Look"):
 class Quorum(Actor):
     """Delays the components that read the store: this actor's ``start`` returns only when the store answers."""
 
-    def __init__(self, store: Ref[Any]) -> None:
+    def __init__(self, store: Ref[StoreRequest]) -> None:
         self._store = store
 
     async def start(self) -> None:
@@ -86,14 +87,11 @@ class Quorum(Actor):
                     raise
                 await self.context.clock.sleep(0.2)
 
-    async def receive(self, message: Any) -> None:
-        """Ignores messages: ``start`` has done all its work."""
-
 
 class PeerMonitor(Actor):
     """Tells the store as soon as another member's process or store has died, long before a timeout would."""
 
-    def __init__(self, store: Ref[Any], config: ClusterConfig) -> None:
+    def __init__(self, store: Ref[MemberLost], config: ClusterConfig) -> None:
         self._store = store
         self._others = [member for member in config.members if member != config.member]
         self._members: dict[bytes, int] = {}
@@ -102,7 +100,7 @@ class PeerMonitor(Actor):
         for member in self._others:
             self._look(member)
 
-    async def receive(self, message: Any) -> None:
+    async def receive(self, message: Down | _Look) -> None:
         match message:
             case Down(ref=ref):
                 member = self._members[ref.address]
@@ -110,6 +108,8 @@ class PeerMonitor(Actor):
                 self.context.send_after(LOOK_SECONDS, _Look(member))
             case _Look(member=member):
                 self._look(member)
+            case _:
+                assert_never(message)
 
     def _look(self, member: int) -> None:
         """Watch the member's store. If the member is not connected, ``Down`` arrives at once."""
@@ -123,7 +123,7 @@ class Links:
 
     def __init__(self, system: System) -> None:
         self._system = system
-        self._stores: dict[int, Ref[Any]] = {}
+        self._stores: dict[int, Ref[FromMember]] = {}
 
     def send(self, to: int, frame: bytes) -> None:
         store = self._stores.get(to)

@@ -11,8 +11,9 @@ import math
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-from actors import Actor, ActorError, Ask, Ref, Refused
+from actors import Actor, ActorError, Ask, Ref
 from orchestrator.api.usage import Amount, Measured, Usage
+from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.node_usage import ContainerUsage, NodeStats, NodeUsage
 
 FRESH_SECONDS = 10.0
@@ -39,7 +40,7 @@ class MeasureNow(Ask[Usage], wire_name="orchestrator.composition.metrics.Measure
 class Metrics(Actor):
     """Collects the usage of all nodes. ``nodes`` returns their names, and ``find`` returns a node's kubelet."""
 
-    def __init__(self, nodes: Callable[[], Iterable[str]], find: Callable[[str], Ref[Any]]) -> None:
+    def __init__(self, nodes: Callable[[], Iterable[str]], find: Callable[[str], Ref[NodeRequest]]) -> None:
         self._nodes = nodes
         self._find = find
         self._sample: dict[str, NodeUsage] = {}
@@ -49,10 +50,8 @@ class Metrics(Actor):
         self._taken_at = -math.inf
         self._lock = asyncio.Lock()
 
-    async def receive(self, message: Any) -> Any:
-        if isinstance(message, MeasureNow):
-            return self.context.later(self._measure(), "measure")
-        raise Refused("unknown", f"expected MeasureNow, found {type(message).__name__}")
+    async def receive(self, message: MeasureNow) -> Any:
+        return self.context.later(self._measure(), "measure")
 
     async def _measure(self) -> Usage:
         clock = self.context.clock

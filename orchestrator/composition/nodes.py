@@ -30,6 +30,7 @@ from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.errors import ConfigError
 from orchestrator.kubelet.heartbeats import Heartbeats
 from orchestrator.kubelet.kubelet import Kubelet
+from orchestrator.kubelet.messages import KubeletRequest
 from orchestrator.kubelet.node import KUBELET_PORT, NodeConfig, heartbeat_slots
 from orchestrator.kubelet.prober import Prober, SimulatedProber, SlowProber
 from orchestrator.kubelet.registrations import Registrations
@@ -208,7 +209,7 @@ class NodeFactory:
         if problem:
             self.runtime, self.note = "process", f"no Docker engine found, and {problem}"
 
-    async def stop_pods(self, kubelets: Sequence[Ref[Any]]) -> None:
+    async def stop_pods(self, kubelets: Sequence[Ref[KubeletRequest]]) -> None:
         """Let the pods end unless ``keep_containers`` is set. Call it while ``kubelets`` run. The pods stay in the
         store and run again at the next start, unless the machine shuts down: then they fail."""
         if self._config.data_dir is not None and await is_shutdown(self._config):

@@ -15,7 +15,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.protocol import Options
 from orchestrator.client.requests import list_
-from orchestrator.store.protocol import StoreStatus
+from orchestrator.store.protocol import StoreRequest, StoreStatus
 from orchestrator.version import __version__
 
 API = "server/apiserver"
@@ -33,15 +33,14 @@ class Reporter(Actor):
     def __init__(self, report: Report) -> None:
         self._report = report
 
-    async def receive(self, message: Any) -> Any:
-        assert isinstance(message, ReportNow), f"expected ReportNow, found {type(message).__name__}"
+    async def receive(self, message: ReportNow) -> Any:
         return self.context.later(self._report(), "report")
 
 
 class Report:
     """``await report()`` returns the document. It keeps each actor's message count for the next report's rates."""
 
-    def __init__(self, system: System, store: Ref[Any], client: Client, clock: Clock) -> None:
+    def __init__(self, system: System, store: Ref[StoreRequest], client: Client, clock: Clock) -> None:
         self._system = system
         self._store = store
         self._client = client

@@ -6,7 +6,6 @@ import asyncio
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 from actors import ActorError, Clock, Ref
 from actors.many import ask_many
@@ -48,7 +47,7 @@ def system_state() -> str:
         return ""
 
 
-async def shut_down(kubelets: Sequence[Ref[Any]], stopping: Stopping, clock: Clock) -> None:
+async def shut_down(kubelets: Sequence[Ref[ShutDown]], stopping: Stopping, clock: Clock) -> None:
     """Run the graceful node shutdown on all kubelets, and wait until it ends or ``stopping.seconds`` have passed."""
     began = clock.monotonic()
     total = silences = 0

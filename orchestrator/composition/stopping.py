@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from actors import ActorError, Clock, Ref
 from actors.log import Log
@@ -38,7 +37,7 @@ class Stopping:
     """Called with progress messages, such as ``2 of 50 pods still run``."""
 
 
-async def stop_pods(kubelets: Sequence[Ref[Any]], stopping: Stopping, clock: Clock) -> None:
+async def stop_pods(kubelets: Sequence[Ref[StopPods]], stopping: Stopping, clock: Clock) -> None:
     """Let the kubelets stop all pods side by side, with their hooks and grace periods."""
     began = clock.monotonic()
     total = 0

@@ -9,6 +9,7 @@ from actors import Actor, Ref, Supervisor, System, one_for_one
 from orchestrator.apiserver.certs import Pair
 from orchestrator.client.client import Client
 from orchestrator.client.informer import Informer
+from orchestrator.client.messages import InformerRequest
 from orchestrator.client.protocol import Identity
 from orchestrator.composition.components import Components
 from orchestrator.composition.mailboxes import Mailboxes
@@ -36,7 +37,7 @@ async def set_up(system: System, home: str, document: dict[str, Any], facts: dic
         ca = Pair.load(config.data_dir / "pki", "ca")
     informers = await system.spawn(Supervisor(one_for_one, RESTARTS), name="informers")
 
-    async def spawn_informer(make: Callable[[], Informer], name: str) -> Ref[Any]:
+    async def spawn_informer(make: Callable[[], Informer], name: str) -> Ref[InformerRequest]:
         return await system.spawn(member_spec(make, name), parent=informers)
 
     mailboxes = Mailboxes(system.ref("server/apiserver", home))

@@ -10,7 +10,7 @@ import asyncio
 import socket
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, assert_never, cast
 
 import msgspec
 from dnslib import RCODE, DNSError, DNSRecord
@@ -122,7 +122,7 @@ class DnsServer(Actor):
             self._tcp.close()
         self._udp = self._tcp = None
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: Enqueue | Listen | Reopen | DnsStatus) -> Any:
         match message:
             case Enqueue(kind=SERVICES.label):
                 self._update_services(self._services, message.keys)
@@ -135,6 +135,8 @@ class DnsServer(Actor):
                 await self._listen()
             case DnsStatus():
                 return DnsStatistics(self._host, self._port, self._questions, self._forwarded, self._failed)
+            case _:
+                assert_never(message)
         return None
 
     def _update_services(self, cache: Cache, keys: Iterable[str]) -> None:

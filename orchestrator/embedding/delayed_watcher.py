@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from functools import cache
 from typing import Any
 
 from actors import Actor, Tell
+from actors.accepted import accepted_types
 from orchestrator.store.protocol import Changes, WatchEnded
 
 
@@ -16,13 +18,15 @@ class Due(Tell, wire_name="orchestrator.embedding.delayed_watcher.Due"):
 
 class DelayedWatcher(Actor):
     """Passes each watch frame to ``inner`` after ``lag()`` seconds, in order. Flow control bounds the number of held
-    frames.
+    frames. A message that ``inner`` does not accept is refused, as it is without the wrapper.
 
     Its start raises an error while ``start_fails()``.
     """
 
     def __init__(self, inner: Actor, lag: Callable[[], float], start_fails: Callable[[], bool]) -> None:
         self._inner = inner
+        inner_type: type = type(inner)
+        self._accepted = _find_accepted_types(inner_type)
         self._lag = lag
         self._start_fails = start_fails
         self._held: deque[Changes | WatchEnded] = deque()
@@ -35,7 +39,7 @@ class DelayedWatcher(Actor):
         self._inner.context = self.context
         await self._inner.start()
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: object) -> Any:
         match message:
             case Due():
                 return await self._inner.receive(self._held.popleft())
@@ -44,6 +48,8 @@ class DelayedWatcher(Actor):
                 if seconds > 0.0 or self._held:
                     self._hold(message, seconds)
                     return None
+            case _ if not isinstance(message, self._accepted):
+                return await super().receive(message)
         return await self._inner.receive(message)
 
     async def stop(self, exit: Any) -> None:
@@ -54,3 +60,8 @@ class DelayedWatcher(Actor):
         self._last = max(self._last, now + seconds)
         self._held.append(message)
         self.context.send_after(self._last - now, Due())
+
+
+@cache
+def _find_accepted_types(actor_type: type) -> tuple[type, ...]:
+    return accepted_types(actor_type, Actor) or (object,)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from actors import ActorError, Ref
 from orchestrator.apimachinery.encoded import Object
@@ -15,10 +14,10 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES, PODS, Kind
 from orchestrator.embedding.reference import kind_of_object
 from orchestrator.embedding.unmet import Evidence, troubled_pods
-from orchestrator.store.protocol import Causes, Get, Step, Value
+from orchestrator.store.protocol import Causes, Get, Step, StoreRequest, Value
 
 
-async def gather(client: Client, store: Ref[Any], kind: Kind, found: Object | None) -> Evidence:
+async def gather(client: Client, store: Ref[StoreRequest], kind: Kind, found: Object | None) -> Evidence:
     """Reads the cluster state that explains the object ``found``. If the server fails, the result has only
     ``found``."""
     if found is None:
@@ -52,7 +51,7 @@ def belonging(kind: Kind, found: Object, pods: Sequence[Object]) -> list[Object]
 
 
 async def _steps(
-    store: Ref[Any], kind: Kind, found: Object, troubled: Sequence[Object]
+    store: Ref[StoreRequest], kind: Kind, found: Object, troubled: Sequence[Object]
 ) -> tuple[Sequence[Step], Sequence[Step]]:
     """The causes of the first troubled pod: why its owner exists, and what created the pod. Without a troubled pod, the
     causes of the object's last change."""
@@ -74,13 +73,13 @@ async def _steps(
     return wanted, [step for step in made if step.revision not in known]
 
 
-async def _value(store: Ref[Any], kind: Kind, obj: Object) -> Value | None:
+async def _value(store: Ref[StoreRequest], kind: Kind, obj: Object) -> Value | None:
     meta = obj["metadata"]
     place = f"{meta['namespace']}/" if kind.namespaced else ""
     found: Value | None = (await store.ask(Get([f"{kind.prefix}{place}{meta['name']}"]))).values[0]
     return found
 
 
-async def _causes(store: Ref[Any], revision: int) -> list[Step]:
+async def _causes(store: Ref[StoreRequest], revision: int) -> list[Step]:
     steps: list[Step] = await store.ask(Causes(revision))
     return steps

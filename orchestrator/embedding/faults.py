@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Any, assert_never
+from typing import assert_never
 
 from actors import Actor, Ask, Tell
 
@@ -203,7 +203,7 @@ class FaultActor(Actor):
     def __init__(self, perform: Callable[[Fault], bool | Awaitable[bool]]) -> None:
         self._perform = perform
 
-    async def receive(self, message: Any) -> bool | None:
+    async def receive(self, message: Fault | Lost) -> bool | None:
         if isinstance(message, Lost):
             return None
         done = self._perform(message)

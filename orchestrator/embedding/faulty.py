@@ -14,6 +14,7 @@ from actors import Actor, ActorError, Ask, ChildSpec, Clock, Ref, Refused
 from actors.message import type_name
 from actors.system import Tap
 from orchestrator.client.client import Client
+from orchestrator.client.messages import InformerRequest
 from orchestrator.client.protocol import Identity
 from orchestrator.composition.cluster import Cluster as Composition
 from orchestrator.composition.identities import node
@@ -70,7 +71,7 @@ FAULT_SECONDS = 600.0
 class PoweredOff(Actor):
     """Runs in place of the kubelet of a machine without power. It refuses every request."""
 
-    async def receive(self, message: Any) -> None:
+    async def receive(self, message: object) -> None:
         if isinstance(message, Ask):
             raise Refused("no-power", f"{self.context.path} has no power")
 
@@ -157,7 +158,7 @@ class FaultyCluster(Composition):
         self.door.guests = self.guests
         return self.door
 
-    async def _spawn_informer(self, make: Callable[[], Actor], name: str) -> Ref[Any]:
+    async def _spawn_informer(self, make: Callable[[], Actor], name: str) -> Ref[InformerRequest]:
         kind = name.removeprefix("informer-")
         return await super()._spawn_informer(
             lambda: DelayedWatcher(
@@ -216,8 +217,7 @@ class FaultyCluster(Composition):
             deleted = isinstance(fault, PowerOn) and self.node_factory.is_configured(name)
             if name not in self._names and not deleted:
                 raise NoSuchNode(name, self._node_names())
-        message: Ask[bool] = fault
-        done = await self._faults.ask(message, timeout=FAULT_SECONDS)
+        done = await self._faults.ask(fault, timeout=FAULT_SECONDS)
         self.counts[type_name(type(fault)).rpartition(".")[2]] += done  # The keys are public and outlive a rename.
         return done
 

@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from actors import Ref
 from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.mailbox import MailboxSubscription, MailboxTransport
-from orchestrator.client.protocol import Request, Response
+from orchestrator.client.protocol import ClientRequest, Request, Response
 from orchestrator.client.reflector import SILENCE_SECONDS
 from orchestrator.client.transport import Subscription
 from orchestrator.embedding.faults import Refuse, TimeOut
 from orchestrator.embedding.links import Links
 from orchestrator.embedding.standing import Call, is_applied, refusal
-from orchestrator.store.protocol import Refusal, WatchEnded
+from orchestrator.store.protocol import Refusal, WatchEnded, WatchFrame
 
 GONE = 410
 
@@ -28,7 +26,7 @@ class LinkTransport:
         self._user = user
 
     @property
-    def server(self) -> Ref[Any] | None:
+    def server(self) -> Ref[ClientRequest] | None:
         return self._inner.server
 
     @property
@@ -64,7 +62,7 @@ class LinkTransport:
             for answer, verdict in zip(answers, verdicts, strict=True)
         ]
 
-    async def watch(self, request: Request, subscriber: Ref[Any], tag: str) -> Subscription:
+    async def watch(self, request: Request, subscriber: Ref[WatchFrame], tag: str) -> Subscription:
         call = Call(self._user, (request,))
         await self._links.go(call)
         await self._links.judge(call)
@@ -90,7 +88,9 @@ def _refused(verdict: Refuse | TimeOut | None) -> Response:
 class LinkSubscription:
     """A watch over a link. After a cut it stays silent for good, like a connection whose peer has disappeared."""
 
-    def __init__(self, inner: MailboxSubscription, links: Links, call: Call, subscriber: Ref[Any], tag: str) -> None:
+    def __init__(
+        self, inner: MailboxSubscription, links: Links, call: Call, subscriber: Ref[WatchFrame], tag: str
+    ) -> None:
         self._inner = inner
         self._links = links
         self.call = call

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from contextlib import AbstractContextManager
-from typing import Any, Protocol
+from typing import Protocol
 
 from actors import Ref
-from orchestrator.client.protocol import Request, Response
+from orchestrator.client.protocol import ClientRequest, Request, Response
 from orchestrator.client.transport import Subscription, Transport
+from orchestrator.store.protocol import WatchFrame
 
 
 class Passing(Protocol):
@@ -22,7 +23,7 @@ class PassingTransport:
         self._passing = passing
 
     @property
-    def server(self) -> Ref[Any] | None:
+    def server(self) -> Ref[ClientRequest] | None:
         return self._inner.server
 
     @property
@@ -37,7 +38,7 @@ class PassingTransport:
         with self._passing():
             return await self._inner.batch(requests)
 
-    async def watch(self, request: Request, subscriber: Ref[Any], tag: str) -> Subscription:
+    async def watch(self, request: Request, subscriber: Ref[WatchFrame], tag: str) -> Subscription:
         with self._passing():
             return await self._inner.watch(request, subscriber, tag)
 

@@ -8,6 +8,7 @@ from typing import Any
 from actors import Ref
 from orchestrator.apimachinery.encoded import Encoded, Object
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apiserver.door_messages import ServerRequest
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import Identity
@@ -21,7 +22,7 @@ from orchestrator.why.search import Read, Reason, Subject, Wanted, run_async
 
 
 async def find_reason(
-    client: Client, api: Ref[Any], who: Identity, kind: Kind, name: str, namespace: str
+    client: Client, api: Ref[ServerRequest], who: Identity, kind: Kind, name: str, namespace: str
 ) -> Reason | None:
     """Why the object is in its state. None: nothing is wrong with it."""
 
@@ -42,7 +43,7 @@ async def find_reason(
 
 
 async def chain_lines(
-    api: Ref[Any], config: ClusterConfig, kind: Kind, name: str, namespace: str, now: float
+    api: Ref[ServerRequest], config: ClusterConfig, kind: Kind, name: str, namespace: str, now: float
 ) -> list[str]:
     """What ``podium why`` prints after its first line."""
 

@@ -88,7 +88,7 @@ class EventSink(DelayedWatcher):
         super().__init__(inner, lag, lambda: False)
         self._notice = notice
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: object) -> Any:
         if isinstance(message, Changes) and message.events:
             self._notice()
         return await super().receive(message)

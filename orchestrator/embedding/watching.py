@@ -14,7 +14,7 @@ from orchestrator.apimachinery.encoded import join
 from orchestrator.apimachinery.errors import StatusError, expired
 from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
-from orchestrator.client.reflector import Open, Query, Reflector
+from orchestrator.client.reflector import Open, Query, Reflector, ReflectorMessage
 from orchestrator.embedding.fields import Fields, fields
 from orchestrator.store.protocol import Event
 
@@ -37,7 +37,7 @@ class Follower(Reflector):
         self._wanted, self._found = query, found
         self._listed, self._revision = revision > 0, revision
 
-    async def receive(self, message: Any) -> None:
+    async def receive(self, message: ReflectorMessage) -> None:
         if isinstance(message, Open) and not self._found.empty():
             # The iterator returns this ``Open`` to the actor after reading the queued changes. This bounds the queue.
             self._found.put_nowait(message)

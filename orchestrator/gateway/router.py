@@ -96,9 +96,8 @@ class GatewayRouter(Actor):
             await entrance.close()
         await self._forwarder.close()
 
-    async def receive(self, message: Any) -> Any:
-        if isinstance(message, Enqueue):
-            await self._update()
+    async def receive(self, message: Enqueue) -> Any:
+        await self._update()
 
     async def _create_class(self) -> None:
         made: Object = {"metadata": {"name": CLASS}, "spec": {"controllerName": CONTROLLER}}

@@ -79,9 +79,8 @@ class Router(Actor):
         if self._forwarder is not None:
             await self._forwarder.close()
 
-    async def receive(self, message: Any) -> Any:
-        if isinstance(message, Enqueue):
-            await self._update()
+    async def receive(self, message: Enqueue) -> Any:
+        await self._update()
 
     async def _create_class(self) -> None:
         """Create Podium's IngressClass, and mark it as the default unless another class is.

@@ -17,6 +17,7 @@ from orchestrator.apiserver import certs
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.joining import SERVING
+from orchestrator.client.messages import InformerRequest
 from orchestrator.client.recorder import WARNING, EventWriter, Involved
 from orchestrator.composition.cluster import EVENTS_MAILBOX
 from orchestrator.composition.components import Components
@@ -82,7 +83,7 @@ class JoinedNode:
         config = self._config = record.applied(self._config, self._membership)
         informers = await system.spawn(Supervisor(one_for_one, RESTARTS), name="informers")
 
-        async def spawn_informer(make: Callable[[], Actor], called: str) -> Ref[Any]:
+        async def spawn_informer(make: Callable[[], Actor], called: str) -> Ref[InformerRequest]:
             return await system.spawn(member_spec(make, called), parent=informers)
 
         self.components = Components(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
 from actors import Actor, Tell
 from orchestrator.apimachinery.errors import StatusError
@@ -33,9 +32,7 @@ class Presence(Actor):
     async def start(self) -> None:
         self.context.send_after(LOOK_SECONDS, Look())
 
-    async def receive(self, message: Any) -> None:
-        if not isinstance(message, Look):
-            return
+    async def receive(self, message: Look) -> None:
         try:
             await self._client.get(NODES, self._node)
         except StatusError as refused:

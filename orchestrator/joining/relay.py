@@ -16,10 +16,10 @@ class ApiRelay(Actor):
     def __init__(self, client: Client) -> None:
         self._client = client
 
-    async def receive(self, message: Any) -> Any:
-        if isinstance(message, ApiRequest) and message.subscriber is None:
-            return self.context.later(self._send(message), "request")
-        raise Refused("failed", f"{type(message).__name__} is for the API server itself")
+    async def receive(self, message: ApiRequest) -> Any:
+        if message.subscriber is not None:
+            raise Refused("failed", "a watch is for the API server itself")
+        return self.context.later(self._send(message), "request")
 
     async def _send(self, message: ApiRequest) -> Response:
         try:

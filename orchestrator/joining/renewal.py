@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
 from actors import Actor, Tell
 from orchestrator.apimachinery.errors import StatusError
@@ -34,10 +33,9 @@ class Renewal(Actor):
     async def start(self) -> None:
         self.context.ref.tell_nowait(Look())
 
-    async def receive(self, message: Any) -> None:
-        if isinstance(message, Look):
-            await self._look()
-            self.context.send_after(LOOK_SECONDS, Look())
+    async def receive(self, message: Look) -> None:
+        await self._look()
+        self.context.send_after(LOOK_SECONDS, Look())
 
     async def _look(self) -> None:
         held = Pair.load(self._folder, CLIENT)

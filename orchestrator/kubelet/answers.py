@@ -10,11 +10,12 @@ import msgspec
 from actors import Context
 from orchestrator.client.node import OpenAttach, OpenExec, OpenLog, OpenPort
 from orchestrator.client.node_images import ListImages, LoadImages, RemoveImage
+from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.node_usage import NodeStats, NodeUsage, PodStats, PodUsage
 from orchestrator.kubelet.images import list_images, load_images, remove_image
 from orchestrator.kubelet.materials import Claims, Materials
 from orchestrator.kubelet.node import NodeConfig
-from orchestrator.kubelet.opening import Open, open_session
+from orchestrator.kubelet.opening import open_session
 from orchestrator.kubelet.record import Record
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.terminations import Terminations
@@ -23,8 +24,6 @@ from orchestrator.kubelet.usage import node_usage, pod_usages
 if TYPE_CHECKING:
     from orchestrator.kubelet.garbage.collector import ImageCollector
     from orchestrator.kubelet.static.mirrors import Mirrors
-
-Question = PodStats | NodeStats | Open | ListImages | LoadImages | RemoveImage
 
 replace = msgspec.structs.replace
 
@@ -41,7 +40,7 @@ class Answers(NamedTuple):
     mirrors: Mirrors | None
     images: ImageCollector | None
 
-    async def answer(self, question: Question, now: float) -> Any:
+    async def answer(self, question: NodeRequest, now: float) -> Any:
         """Compute the reply to ``question``, which the kubelet's message handler returns."""
         context, runtime = self.context, self.runtime
         match question:

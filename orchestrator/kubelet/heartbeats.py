@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextvars
-from typing import Any
 
 from actors import Clock, Handle, Ref
 from orchestrator.kubelet.messages import Heartbeat
@@ -16,7 +15,7 @@ class _Slot:
     def __init__(self, due: float) -> None:
         self.due = due
         self.handle: Handle | None = None
-        self.kubelets: dict[Ref[Any], None] = {}
+        self.kubelets: dict[Ref[Heartbeat], None] = {}
 
 
 class Heartbeats:
@@ -33,7 +32,7 @@ class Heartbeats:
         self._context = contextvars.copy_context()
         self._slots: dict[int, _Slot] = {}
 
-    def join(self, kubelet: Ref[Any], slot: int) -> None:
+    def join(self, kubelet: Ref[Heartbeat], slot: int) -> None:
         """Send ``kubelet`` heartbeats, beginning with the next one of ``slot``."""
         held = self._slots.get(slot)
         if held is None:
@@ -42,7 +41,7 @@ class Heartbeats:
             self._arm(held, first)
         held.kubelets[kubelet] = None
 
-    def leave(self, kubelet: Ref[Any]) -> None:
+    def leave(self, kubelet: Ref[Heartbeat]) -> None:
         """Stop sending heartbeats to ``kubelet``. Does nothing for a kubelet that has none."""
         for number, slot in list(self._slots.items()):
             slot.kubelets.pop(kubelet, None)

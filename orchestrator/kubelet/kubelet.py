@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from actors import Clock
+from actors import Clock, Down, ReceiveTimeout
 from actors.log import Log
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.interned import interned_at
@@ -21,9 +21,9 @@ from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
 from orchestrator.client.recorder import WARNING, Involved, Recorder
-from orchestrator.client.reflector import Open, Query, Reflector
+from orchestrator.client.reflector import Open, Query, Reflector, ReflectorMessage
 from orchestrator.kubelet.admission import refuse
-from orchestrator.kubelet.answers import Answers, Question
+from orchestrator.kubelet.answers import Answers
 from orchestrator.kubelet.driver import Driver
 from orchestrator.kubelet.executor import Executor
 from orchestrator.kubelet.heartbeats import Heartbeats
@@ -35,6 +35,8 @@ from orchestrator.kubelet.messages import (
     Describe,
     FindOrphans,
     Heartbeat,
+    KubeletRequest,
+    KubeletSignal,
     KubeletStatus,
     ManifestsChanged,
     PodChanged,
@@ -63,7 +65,7 @@ from orchestrator.kubelet.shutdown import REJECTED, Shutdown
 from orchestrator.kubelet.status import Host
 from orchestrator.kubelet.status_writer import StatusWriter
 from orchestrator.kubelet.wakes import Wakes
-from orchestrator.store.protocol import Changes, Event
+from orchestrator.store.protocol import Changes, Event, WatchEnded
 
 if TYPE_CHECKING:
     from orchestrator.kubelet.garbage.collector import ImageCollector
@@ -195,7 +197,7 @@ class Kubelet(Reflector):
     def _host(self) -> Host:
         return Host(self._config.address, self._runtime.name, self._config.ipv6)
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: KubeletRequest | KubeletSignal | ReflectorMessage) -> Any:
         match message:
             case Changes():
                 await self._changes(message)
@@ -228,10 +230,10 @@ class Kubelet(Reflector):
                 return self._describe()
             case Open() if self._node.silent and self._is_remote():
                 self.context.send_after(WAIT_SECONDS, message)
-            case _ if isinstance(message, Question):
-                return await self._answers().answer(message, self._now())
-            case _:
+            case Open() | WatchEnded() | Down() | ReceiveTimeout():
                 await super().receive(message)
+            case _:
+                return await self._answers().answer(message, self._now())
         return None
 
     def _answers(self) -> Answers:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from actors import Ask, Tell
+from orchestrator.client.node_requests import NodeRequest
 
 
 class Register(Tell, wire_name="orchestrator.kubelet.messages.Register"):
@@ -72,3 +73,11 @@ class KubeletStatus(msgspec.Struct, frozen=True):
 
 class Describe(Ask[KubeletStatus], wire_name="orchestrator.kubelet.messages.Describe"):
     """Read the state of the kubelet."""
+
+
+KubeletRequest = NodeRequest | StopPods | ShutDown | Describe
+"""The requests that other components send to a kubelet."""
+KubeletSignal = (
+    Register | Heartbeat | Beaten | CheckWatch | FindOrphans | Refresh | ManifestsChanged | PodChanged | Wake
+)
+"""The messages of a kubelet's own timers, tasks and runtime."""

@@ -7,7 +7,6 @@ per node.
 from __future__ import annotations
 
 import contextvars
-from typing import Any
 
 from actors import Ref
 from orchestrator.kubelet.messages import Register
@@ -25,15 +24,15 @@ class Registrations:
     def __init__(self) -> None:
         self._context = contextvars.copy_context()
         # Messages are sent in the creator's context, so that they do not carry the trace of the previous kubelet.
-        self._under_way: dict[Ref[Any], None] = {}
-        self._waiting: dict[Ref[Any], None] = {}
+        self._under_way: dict[Ref[Register], None] = {}
+        self._waiting: dict[Ref[Register], None] = {}
 
-    def ask(self, kubelet: Ref[Any]) -> None:
+    def ask(self, kubelet: Ref[Register]) -> None:
         """Send ``kubelet`` ``Register`` when its turn comes."""
         self._waiting[kubelet] = None
         self._admit()
 
-    def done(self, kubelet: Ref[Any]) -> None:
+    def done(self, kubelet: Ref[Register]) -> None:
         """Let the next kubelet register: this one has finished, retries by its own timer, or ends. May be repeated."""
         self._waiting.pop(kubelet, None)
         self._under_way.pop(kubelet, None)

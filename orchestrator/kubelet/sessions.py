@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import suppress
-from typing import Any, Protocol
+from typing import Any, Protocol, assert_never
 
 from actors import Actor, Down, Ref
 from orchestrator.client.node import (
@@ -20,6 +20,8 @@ from orchestrator.client.node import (
     InputEnd,
     Output,
     Resize,
+    SessionInput,
+    SessionOutput,
 )
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Session
@@ -146,7 +148,7 @@ class PortStream:
 class SessionActor(Actor):
     """Owns ``stream``; ends with the subscriber, with the program, or with the kubelet."""
 
-    def __init__(self, stream: Any, subscriber: Ref[Any]) -> None:
+    def __init__(self, stream: Any, subscriber: Ref[SessionOutput]) -> None:
         self._stream = stream
         self._subscriber = subscriber
         self._credit = asyncio.Semaphore(OUTPUT_CREDIT)
@@ -157,7 +159,7 @@ class SessionActor(Actor):
         self.context.task(self._pump_output(), "output")
         self.context.task(self._pump_input(), "input")
 
-    async def receive(self, message: Any) -> None:
+    async def receive(self, message: SessionInput | Down) -> None:
         match message:
             case Credit(frames=frames):
                 for _ in range(frames):
@@ -172,6 +174,8 @@ class SessionActor(Actor):
                     await self._stream.resize(columns, rows)
             case Hangup() | Down():
                 self.context.stop()
+            case _:
+                assert_never(message)
 
     async def stop(self, exit: Any) -> None:
         await self._stream.close()

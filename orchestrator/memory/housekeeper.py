@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import Any
 
 from actors import Actor, Tell
 from orchestrator.memory.policy import DEDICATED, Dedicated, InThread
@@ -48,7 +47,7 @@ class Housekeeper(Actor):
         self._used = self._cpu()
         self.context.send_every(CHECK_SECONDS, Check())
 
-    async def receive(self, message: Any) -> None:
+    async def receive(self, message: Check) -> None:
         before, self._used = self._used, self._cpu()
         earlier, share = self._share, (self._used - before) / CHECK_SECONDS
         self._share = share

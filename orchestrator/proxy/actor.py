@@ -11,7 +11,7 @@ import random
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, assert_never
 
 from actors import Actor, Ask, Clock, Exit, Tell
 from actors.log import Log
@@ -119,7 +119,7 @@ class Proxy(Actor):
         if self._sockets is not None:
             self.context.task(self._sockets.watch(lambda: self.context.send_after(0, Reopen())), "network container")
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: Enqueue | Retry | Reopen | ProxyStatus) -> Any:
         match message:
             case Enqueue():
                 for key in message.keys:
@@ -128,12 +128,15 @@ class Proxy(Actor):
             case Retry():
                 self._retrying = False
                 await self._sync()
-            case Reopen() if self._sockets is not None:
-                lost = (front for front in self._dataplane.observed() if self._sockets.has(front.address))
-                await self._dataplane.apply(Plan(close=tuple(lost)))
-                await self._sync()
+            case Reopen():
+                if self._sockets is not None:
+                    lost = (front for front in self._dataplane.observed() if self._sockets.has(front.address))
+                    await self._dataplane.apply(Plan(close=tuple(lost)))
+                    await self._sync()
             case ProxyStatus():
                 return self._dataplane.statistics()
+            case _:
+                assert_never(message)
         return None
 
     async def stop(self, exit: Exit) -> None:

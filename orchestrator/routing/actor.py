@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Collection, Iterable
-from typing import Any
 
 from actors import Actor, Exit, Tell
 from orchestrator.client.informers import Informers
@@ -39,9 +38,8 @@ class Router(Actor):
     async def start(self) -> None:
         self._nodes = await self._informers.subscribe(NODES, self.context.ref, _changed)
 
-    async def receive(self, message: Any) -> None:
-        if isinstance(message, Enqueue | Retry):
-            await self._sync()
+    async def receive(self, message: Enqueue | Retry) -> None:
+        await self._sync()
 
     async def stop(self, exit: Exit) -> None:
         self._made = None

@@ -7,7 +7,7 @@ still without a node there. The engine is created, and numpy imported, when the 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, assert_never
 
 from actors import Actor, Tell
 from orchestrator.apimachinery.encoded import Object
@@ -142,7 +142,7 @@ class Scheduler(Actor):
     async def _follow(self, kind: Kind) -> None:
         self._caches[kind.label] = await self._informers.subscribe(kind, self.context.ref, _KEYS[kind.label])
 
-    async def receive(self, message: Any) -> None:
+    async def receive(self, message: Enqueue | Cycle | Bound | VolumesFailed) -> None:
         match message:
             case Enqueue():
                 if message.kind in self._changed:  # a restarted actor keeps subscriptions that it has not renewed yet
@@ -158,6 +158,8 @@ class Scheduler(Actor):
             case VolumesFailed():
                 self._volumes_failed(message)
                 self._wake()
+            case _:
+                assert_never(message)
 
     def _wake(self) -> None:
         """Keeps at most one ``Cycle`` in the mailbox: it covers everything that arrives before it."""

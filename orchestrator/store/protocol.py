@@ -11,7 +11,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from enum import IntEnum
 from functools import cached_property
-from typing import Any
 
 import msgspec
 
@@ -221,7 +220,7 @@ class Watch(Ask[WatchReply], wire_name="orchestrator.store.protocol.Watch"):
     watch ends when it dies. Raises ``Refused`` with code "compacted" or "future".
     """
 
-    subscriber: Ref[Any]
+    subscriber: Ref[WatchFrame]
     prefix: str = ""
     key: str = ""
     revision: int = 0
@@ -507,3 +506,19 @@ class StatusReply(msgspec.Struct, frozen=True, array_like=True):
 
 class StoreStatus(Ask[StatusReply], wire_name="orchestrator.store.protocol.StoreStatus"):
     pass
+
+
+WatchFrame = Changes | WatchEnded
+"""The messages that the subscriber of a watch receives."""
+WatchControl = WatchCredit | Unwatch
+"""The messages with which a subscriber continues or ends its watch."""
+HistoryRead = Get | Range | Versions | Until
+"""The reads that the recorder of the history answers as well as the store."""
+LeaseOperation = LeaseGrant | LeaseKeepAlive | LeaseRevoke | LeaseStatus | LeaseList
+MaintenanceRequest = Compact | SetQuota | SaveSnapshot | StoreStatus
+StoreRequest = (
+    Batch | Txn | HistoryRead | Since | Causes | Changed | Watch | WatchControl | LeaseOperation | MaintenanceRequest
+)
+"""The requests that every store accepts."""
+MembershipRequest = MemberList | MemberAdd | MemberPromote | MemberRemove | MoveLeader
+"""The requests that only the Raft store accepts. An external etcd manages its members itself."""

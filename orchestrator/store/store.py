@@ -9,7 +9,7 @@ next incarnation reads the log again.
 from __future__ import annotations
 
 import asyncio
-from typing import Any
+from typing import Any, assert_never
 
 import msgspec
 
@@ -42,6 +42,7 @@ from orchestrator.store.protocol import (
     MemberList,
     MemberPromote,
     MemberRemove,
+    MembershipRequest,
     MoveLeader,
     Range,
     RangeReply,
@@ -52,6 +53,7 @@ from orchestrator.store.protocol import (
     SinceReply,
     SnapshotReply,
     StatusReply,
+    StoreRequest,
     StoreStatus,
     Txn,
     Until,
@@ -99,6 +101,10 @@ class _Expire(Tell, wire_name="orchestrator.store.store._Expire"):
 
 class _CompactNow(Tell, wire_name="orchestrator.store.store._CompactNow"):
     """A timer message: check whether old history must be compacted."""
+
+
+_Timer = _Again | _Progress | _Tick | _Expire | _CompactNow
+StoreMessage = StoreRequest | MembershipRequest | FromMember | MemberLost | Down | _Timer
 
 
 class Store(Actor):
@@ -154,7 +160,7 @@ class Store(Actor):
         self._member.receive(said)
         self._wake.set()
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: StoreMessage) -> Any:
         match message:
             case Batch() | Txn() | Compact() | LeaseGrant() | LeaseRevoke() | SetQuota():
                 return self._propose(message)
@@ -207,6 +213,8 @@ class Store(Actor):
                 self._expire()
             case _CompactNow():
                 self._compact()
+            case _:
+                assert_never(message)
         return None
 
     async def stop(self, exit: Exit) -> None:

@@ -10,12 +10,11 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable
-from typing import Any
 
 from actors import Ref
 from orchestrator.store.audience import Audience, Audiences, Filter
 from orchestrator.store.history import Record
-from orchestrator.store.protocol import Changes, Event, Refusal, Watch, WatchEnded, encoded_events
+from orchestrator.store.protocol import Changes, Event, Refusal, Watch, WatchEnded, WatchFrame, encoded_events
 from orchestrator.store.views import View
 
 MAX_BUFFERED_EVENTS = 16_384
@@ -32,14 +31,14 @@ AGAIN_SECONDS = 0.05
 """The delay before a frame that was not accepted is sent again. It doubles with each further failure."""
 MAX_AGAIN_SECONDS = 1.6
 
-Send = Callable[[Ref[Any], Changes | WatchEnded], bool]
+Send = Callable[[Ref[WatchFrame], Changes | WatchEnded], bool]
 """Delivers a frame without waiting. Returns False if the subscriber's mailbox did not accept it."""
 
 NOTHING = encoded_events([])
 """The events of a progress frame: none."""
 
 
-def by_mail(subscriber: Ref[Any], message: Changes | WatchEnded) -> bool:
+def by_mail(subscriber: Ref[WatchFrame], message: Changes | WatchEnded) -> bool:
     """The ``Send`` of a store. ``Changes`` are handed over without a copy: all receivers share the same bytes."""
     return subscriber.hand(message) if isinstance(message, Changes) else subscriber.tell_nowait(message)
 
@@ -124,7 +123,7 @@ class Watches:
         if watcher is not None and watcher.audience is not None:
             self._audiences.leave(watcher.audience, number)
 
-    def close_subscriber(self, subscriber: Ref[Any]) -> None:
+    def close_subscriber(self, subscriber: Ref[WatchFrame]) -> None:
         """Removes the watches of a subscriber that has died."""
         known = (*self._watchers.values(), *self._stalled.values())
         for watcher in [watcher for watcher in known if watcher.subscriber == subscriber]:

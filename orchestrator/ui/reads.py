@@ -9,7 +9,7 @@ from aiohttp import web
 from actors import Ref
 from orchestrator.api.custom.catalog import Catalog
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.door_messages import ReadHistory, ReadTimeline
+from orchestrator.apiserver.door_messages import ReadHistory, ReadTimeline, ServerRequest
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Target
 from orchestrator.client.requests import get, list_
@@ -21,7 +21,7 @@ MAX_OBJECTS = 5000
 """The maximum number of objects that one read of a diagnosis returns."""
 
 
-async def read(api: Ref[Any], who: Identity, wanted: Wanted) -> Any:
+async def read(api: Ref[ServerRequest], who: Identity, wanted: Wanted) -> Any:
     """Perform one read of a diagnosis as the user ``who``. The result omits what that user may not read."""
     match wanted:
         case Read() if wanted.name:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
-from typing import Any
 
 from actors import Ref
 from orchestrator.apimachinery.encoded import Encoded, Object
+from orchestrator.apiserver.door_messages import ServerRequest
 from orchestrator.client import kinds
 from orchestrator.client.protocol import ApiRequest, Identity, Options
 from orchestrator.client.requests import list_
@@ -34,13 +34,13 @@ OF_NAMESPACE = (kinds.SERVICES, kinds.REPLICASETS, kinds.STATEFULSETS, kinds.REP
 """Kinds that are listed in the pod's namespace. With ``OF_CLUSTER`` they determine which node a pod gets."""
 
 
-async def reason(api: Ref[Any], who: Identity, asked: Subject) -> Object:
+async def reason(api: Ref[ServerRequest], who: Identity, asked: Subject) -> Object:
     """The root cause and the next step; empty texts if nothing is wrong."""
     found = await _diagnose(api, who, asked) or Reason("")
     return {"sentence": found.sentence, "next": found.next, "path": list(found.path)}
 
 
-async def story(api: Ref[Any], who: Identity, asked: Subject, replay: Replay | None) -> Object:
+async def story(api: Ref[ServerRequest], who: Identity, asked: Subject, replay: Replay | None) -> Object:
     """The writes that led to the object's state, and for a bound pod why the scheduler chose its node."""
     subject = subject_of(asked, await _diagnose(api, who, asked))
     steps = await run_async(chain(subject), partial(read, api, who))
@@ -49,11 +49,11 @@ async def story(api: Ref[Any], who: Identity, asked: Subject, replay: Replay | N
     return {"steps": [_shown(step) for step in steps], "placement": placement}
 
 
-async def _diagnose(api: Ref[Any], who: Identity, asked: Subject) -> Reason | None:
+async def _diagnose(api: Ref[ServerRequest], who: Identity, asked: Subject) -> Reason | None:
     return await run_async(explain(asked.kind, asked.name, asked.namespace), partial(read, api, who))
 
 
-async def _placement(api: Ref[Any], who: Identity, bound: Step, replay: Replay) -> Object:
+async def _placement(api: Ref[ServerRequest], who: Identity, bound: Step, replay: Replay) -> Object:
     pod, objects = bound.subject, {}
     options = Options(limit=MAX_REPLAYED, at=bound.revision - 1)
     for kind in (*OF_CLUSTER, *OF_NAMESPACE):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from typing import Any
 
 import orjson
 
@@ -15,7 +14,7 @@ from orchestrator.apiserver.aggregation.checks import CHECKER
 from orchestrator.apiserver.aggregation.connections import fetch
 from orchestrator.apiserver.aggregation.definition import AggregatedApi
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
-from orchestrator.apiserver.door_messages import FindServer, FoundServer
+from orchestrator.apiserver.door_messages import FindServer, FoundServer, ServerRequest
 from orchestrator.apiserver.http.plain import Document, tagged, wants_protobuf
 from orchestrator.client.protocol import Target
 
@@ -27,7 +26,7 @@ KEPT_SECONDS = 60.0
 class Descriptions:
     """Fetches and merges the OpenAPI documents of aggregated APIs for one ``HttpDoor``. ``api`` finds their servers."""
 
-    def __init__(self, context: Context, api: Ref[Any], proxy: FrontProxy | None) -> None:
+    def __init__(self, context: Context, api: Ref[ServerRequest], proxy: FrontProxy | None) -> None:
         self._context = context
         self._api = api
         self._proxy = proxy

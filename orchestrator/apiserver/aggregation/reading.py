@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any
 from urllib.parse import quote
 
 import orjson
@@ -16,14 +15,19 @@ from orchestrator.apiserver.admission.webhooks.client import reason_of
 from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
 from orchestrator.apiserver.aggregation.connections import fetch
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
-from orchestrator.apiserver.door_messages import FindServer, FoundServer
+from orchestrator.apiserver.door_messages import FindServer, FoundServer, ServerRequest
 from orchestrator.client.protocol import Identity, Target
 
 READ_SECONDS = 10.0
 
 
 async def read(
-    api: Ref[Any], who: Identity, proxy: FrontProxy | None, clock: Clock, target: Target, query: Mapping[str, str]
+    api: Ref[ServerRequest],
+    who: Identity,
+    proxy: FrontProxy | None,
+    clock: Clock,
+    target: Target,
+    query: Mapping[str, str],
 ) -> Object:
     """The document at ``target``. ``api`` authorizes ``who`` and knows the servers. Raises ``StatusError``."""
     import aiohttp

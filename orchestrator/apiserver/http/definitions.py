@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Any
 
 from actors import ActorError, Context, Ref
 from orchestrator.api.custom.catalog import Catalog
 from orchestrator.api.schema import Resource, schema
 from orchestrator.apiserver.aggregation.definition import AggregatedApi
-from orchestrator.apiserver.door_messages import DEFINE_SECONDS, Define, Defined
+from orchestrator.apiserver.door_messages import DEFINE_SECONDS, Define, Defined, ServerRequest
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.streams import OpenStreams
 from orchestrator.client.protocol import Target
@@ -24,7 +23,7 @@ class Definitions:
     """The door's copy of the catalog of resources. It is refreshed from the API server for each request that needs it,
     and continuously while custom kinds are watched."""
 
-    def __init__(self, context: Context, api: Ref[Any]) -> None:
+    def __init__(self, context: Context, api: Ref[ServerRequest]) -> None:
         self._context = context
         self._api = api
         self._following = False

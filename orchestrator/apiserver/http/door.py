@@ -11,7 +11,7 @@ import socket
 import ssl
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, Never
 
 import msgspec
 from aiohttp import web
@@ -24,7 +24,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.door_messages import FoundMoment
+from orchestrator.apiserver.door_messages import FoundMoment, ServerRequest
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
 from orchestrator.apiserver.http.answers import View, answer
 from orchestrator.apiserver.http.binary import has_protobuf
@@ -113,7 +113,7 @@ class HttpDoor(Actor):
 
     def __init__(
         self,
-        api: Ref[Any],
+        api: Ref[ServerRequest],
         config: ServerConfig,
         *,
         host: str = "127.0.0.1",
@@ -167,7 +167,7 @@ class HttpDoor(Actor):
         await self._runner.cleanup()
         abort_silent(transports)
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: Never) -> Any:
         return await super().receive(message)
 
     # Routing

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
 
 import msgspec
 from aiohttp import web
@@ -11,7 +10,7 @@ from aiohttp import web
 from actors import Clock, Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.authn import certificate_identity
-from orchestrator.apiserver.door_messages import Authenticate
+from orchestrator.apiserver.door_messages import Authenticate, ServerRequest
 from orchestrator.apiserver.http.credentials import impersonated_extra, websocket_token
 from orchestrator.apiserver.http.visit import CURRENT
 from orchestrator.client.protocol import Identity
@@ -23,7 +22,7 @@ MAX_TOKENS = 4096
 class Callers:
     """Remembers verified tokens for as long as the API server says."""
 
-    def __init__(self, api: Ref[Any], clock: Clock) -> None:
+    def __init__(self, api: Ref[ServerRequest], clock: Clock) -> None:
         self._api = api
         self._clock = clock
         self._known: dict[str, tuple[Identity, float]] = {}

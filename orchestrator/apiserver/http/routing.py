@@ -15,6 +15,7 @@ from aiohttp import web
 from actors import Actor, Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.door_messages import ServerRequest
 from orchestrator.apiserver.http.definitions import Definitions
 from orchestrator.apiserver.http.paths import ResourcePath, resource_path
 from orchestrator.client.protocol import Identity
@@ -31,7 +32,7 @@ class ServerState:
     """The parts of the running HTTP server that handlers and middleware use."""
 
     actor: Actor
-    api: Ref[Any]
+    api: Ref[ServerRequest]
     config: ServerConfig
     definitions: Definitions
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Awaitable, Mapping
 from contextvars import ContextVar
-from typing import Any
 from urllib.parse import unquote
 
 import msgspec
@@ -16,7 +15,7 @@ from actors import Ref
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.audit.stages import COMPLETE, RECEIVED, STARTED
 from orchestrator.apiserver.authorizer import attributes_of
-from orchestrator.apiserver.door_messages import Report
+from orchestrator.apiserver.door_messages import Report, ServerRequest
 from orchestrator.apiserver.http.negotiation import JSON
 from orchestrator.apiserver.http.paths import resource_path
 from orchestrator.client.protocol import ApiRequest, Identity, Origin, Request, Target, Verb
@@ -52,11 +51,11 @@ class Visit:
         self.recorded = False
         """Whether the API server's actor, not the door, writes the request's last audit event."""
 
-    def tell(self, api: Ref[Any], stage: str, code: int = 0, status: Object | None = None) -> None:
+    def tell(self, api: Ref[ServerRequest], stage: str, code: int = 0, status: Object | None = None) -> None:
         path = "" if self.target is not None else self.path
         api.tell_nowait(Report(self.origin, self.who, self.verb, self.target, path, stage, code, status))
 
-    def begin(self, api: Ref[Any]) -> None:
+    def begin(self, api: Ref[ServerRequest]) -> None:
         """Record that the request arrived. The API server's actor does not handle it, so it cannot record it itself."""
         self.received = True
         self.tell(api, RECEIVED)
@@ -67,12 +66,12 @@ class Visit:
         self.target = msgspec.structs.replace(asked.target, name=attributes_of(asked).name)
         return ApiRequest(who, asked, origin=self.origin)
 
-    def start(self, api: Ref[Any], code: int) -> None:
+    def start(self, api: Ref[ServerRequest], code: int) -> None:
         """Record that a streaming response to the caller begins."""
         self.code = code
         self.tell(api, STARTED, code)
 
-    def end(self, api: Ref[Any], code: int, status: Object | None) -> None:
+    def end(self, api: Ref[ServerRequest], code: int, status: Object | None) -> None:
         if self.recorded:
             return
         if code == UNAUTHORIZED and self.who is None:
@@ -85,7 +84,7 @@ class Visit:
         self.tell(api, COMPLETE, self.code or code, status)
 
 
-async def followed(visit: Visit, api: Ref[Any], answer: Awaitable[web.StreamResponse]) -> web.StreamResponse:
+async def followed(visit: Visit, api: Ref[ServerRequest], answer: Awaitable[web.StreamResponse]) -> web.StreamResponse:
     """Await the response and record the end of the request in the audit log, also if it fails or is cancelled."""
     CURRENT.set(visit)
     code, status = CLIENT_GONE, None
@@ -99,13 +98,13 @@ async def followed(visit: Visit, api: Ref[Any], answer: Awaitable[web.StreamResp
     return made
 
 
-def begin(api: Ref[Any]) -> None:
+def begin(api: Ref[ServerRequest]) -> None:
     """Record that a request arrived which the server does not answer itself."""
     if (visit := CURRENT.get()) is not None:
         visit.begin(api)
 
 
-def start(api: Ref[Any], headers: Mapping[str, str]) -> None:
+def start(api: Ref[ServerRequest], headers: Mapping[str, str]) -> None:
     """Record the start of a streaming response that the API server's actor does not send itself."""
     if (visit := CURRENT.get()) is not None:
         visit.start(api, 101 if upgrade_of(headers) else OK)

@@ -10,6 +10,7 @@ from aiohttp import web
 
 from actors import Actor, LoopClock, Mailbox, Ref, temporary
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apiserver.door_messages import ServerRequest
 from orchestrator.apiserver.http.answers import FLOW_HEADERS, View
 from orchestrator.apiserver.http.binary import WATCH_TYPE, Frames
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
@@ -29,7 +30,7 @@ then do clients list again; they take an HTTP error for a failure of the server.
 
 async def stream_watch(
     actor: Actor,
-    api: Ref[Any],
+    api: Ref[ServerRequest],
     request: web.BaseRequest,
     call: ApiRequest,
     form: WatchForm,

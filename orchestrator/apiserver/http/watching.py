@@ -17,11 +17,12 @@ from actors import Actor, Ref
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Encoded, Object
+from orchestrator.apiserver.door_messages import ServerRequest
 from orchestrator.apiserver.http.answers import View
 from orchestrator.apiserver.http.jsoncache import JsonCache
 from orchestrator.apiserver.http.tables import partial_of, table_of
 from orchestrator.client.protocol import Response
-from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, WatchCredit, WatchEnded
+from orchestrator.store.protocol import Event, Refusal, Unwatch, WatchCredit, WatchEnded, WatchFrame
 
 CREDIT_FRAMES = 64
 """Number of frames that the store may send ahead (the default of ``Watch.credit``)."""
@@ -48,9 +49,8 @@ class WatchSink(Actor):
     def __init__(self, frames: asyncio.Queue[Any]) -> None:
         self._frames = frames
 
-    async def receive(self, message: Any) -> Any:
-        if isinstance(message, (Changes, WatchEnded)):
-            self._frames.put_nowait(message)
+    async def receive(self, message: WatchFrame) -> Any:
+        self._frames.put_nowait(message)
 
 
 @dataclass(slots=True)
@@ -139,7 +139,7 @@ class Watching:
     response: Response
     form: WatchForm
     frames: asyncio.Queue[Any]
-    api: Ref[Any]
+    api: Ref[ServerRequest]
     bookmarks: bool
     initial: bool
     """The client requested initial events and expects a bookmark after them."""

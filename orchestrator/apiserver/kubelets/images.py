@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any
 
 import msgspec
 import orjson
@@ -14,12 +13,13 @@ from orchestrator.apimachinery import errors
 from orchestrator.apiserver.streaming.sink import Session, refusal
 from orchestrator.client.node import Finished
 from orchestrator.client.node_images import Images, ListImages, LoadImages, RemoveImage
+from orchestrator.client.node_requests import NodeRequest
 
 PATH = "podium/v1/images"
 REQUEST_SECONDS = 60.0
 
 
-async def serve_images(actor: Actor, request: web.BaseRequest, kubelet: Ref[Any]) -> web.Response:
+async def serve_images(actor: Actor, request: web.BaseRequest, kubelet: Ref[NodeRequest]) -> web.Response:
     """GET lists the node's images, POST loads the archive in the body, DELETE removes the image given as ``name``."""
     try:
         return await _served(actor, request, kubelet)
@@ -30,7 +30,7 @@ async def serve_images(actor: Actor, request: web.BaseRequest, kubelet: Ref[Any]
     return web.Response(status=error.code, body=orjson.dumps(error.status), content_type="application/json")
 
 
-async def _served(actor: Actor, request: web.BaseRequest, kubelet: Ref[Any]) -> web.Response:
+async def _served(actor: Actor, request: web.BaseRequest, kubelet: Ref[NodeRequest]) -> web.Response:
     match request.method:
         case "GET":
             found: Images = await kubelet.ask(ListImages(), REQUEST_SECONDS)
@@ -47,7 +47,7 @@ def _json(body: bytes) -> web.Response:
     return web.Response(body=body, content_type="application/json")
 
 
-async def _load(actor: Actor, request: web.BaseRequest, kubelet: Ref[Any]) -> bytes:
+async def _load(actor: Actor, request: web.BaseRequest, kubelet: Ref[NodeRequest]) -> bytes:
     """The names of the loaded images, as JSON. Raises BadRequest if the runtime does not take the archive."""
     async with Session(actor) as session:
         await session.open(kubelet, LoadImages(session.sink))

@@ -6,7 +6,6 @@ Errors are plain text, as those of the Kubernetes kubelet.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any
 
 import msgspec
 import orjson
@@ -41,7 +40,7 @@ PORTS = "port"
 
 
 async def serve_kubelet(
-    actor: Actor, api: Ref[Any], request: web.BaseRequest, backend: Backend, path: str
+    actor: Actor, api: Ref[ApiRequest], request: web.BaseRequest, backend: Backend, path: str
 ) -> web.StreamResponse:
     """Answer an authorized request for ``path`` of the node's kubelet."""
     kubelet = Kubelet(actor, api, request, backend)
@@ -78,7 +77,7 @@ async def _served(kubelet: Kubelet, parts: list[str]) -> web.StreamResponse:
 class Kubelet:
     """What the documents of one request are made from: the API's pods, and the figures of the node itself."""
 
-    def __init__(self, actor: Actor, api: Ref[Any], request: web.BaseRequest, backend: Backend) -> None:
+    def __init__(self, actor: Actor, api: Ref[ApiRequest], request: web.BaseRequest, backend: Backend) -> None:
         self.actor = actor
         self.request = request
         self.node = backend.node

@@ -21,6 +21,7 @@ from orchestrator.apiserver.kubelets.access import refusal
 from orchestrator.apiserver.kubelets.paths import serve_kubelet
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
+from orchestrator.client.protocol import ApiRequest
 from orchestrator.forwarding.http import ignoring_departures
 
 STOP_SECONDS = 1.0
@@ -41,7 +42,7 @@ class KubeletPort(Actor):
 
     def __init__(
         self,
-        api: Ref[Any],
+        api: Ref[ApiRequest],
         client: Client,
         backend: Backend,
         listener: socket.socket,
@@ -58,15 +59,12 @@ class KubeletPort(Actor):
         reference = self.context.ref
         asyncio.get_running_loop().add_reader(self._listener, lambda: self._wake(reference))
 
-    def _wake(self, reference: Ref[Any]) -> None:
+    def _wake(self, reference: Ref[_Called]) -> None:
         asyncio.get_running_loop().remove_reader(self._listener)
         reference.tell_nowait(_Called())
 
-    async def receive(self, message: Any) -> Any:
-        if isinstance(message, _Called):
-            await self._open()
-            return None
-        return await super().receive(message)
+    async def receive(self, message: _Called) -> Any:
+        await self._open()
 
     async def _open(self) -> None:
         tls = await self.context.blocking(self._make_tls)

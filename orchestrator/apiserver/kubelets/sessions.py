@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any
 
 import msgspec
 from aiohttp import WSMsgType, web
@@ -23,6 +22,7 @@ from orchestrator.client.node_frames import (
     opening,
     text_of,
 )
+from orchestrator.client.node_requests import NodeRequest
 
 BEGIN_SECONDS = 10.0
 """How long the caller may take to send the first message, which describes the session."""
@@ -32,7 +32,7 @@ MAX_MESSAGE_BYTES = max(MAX_FRAME_BYTES, 1024 * 1024)
 """The size limit of a WebSocket message. It is large because the command of an exec may be long."""
 
 
-async def serve_session(actor: Actor, request: web.BaseRequest, kubelet: Ref[Any]) -> web.StreamResponse:
+async def serve_session(actor: Actor, request: web.BaseRequest, kubelet: Ref[NodeRequest]) -> web.StreamResponse:
     """Forward the frames until the session ends or the caller leaves."""
     socket = web.WebSocketResponse(max_msg_size=MAX_MESSAGE_BYTES + 1, timeout=2.0, heartbeat=30.0)
     if not socket.can_prepare(request):

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from typing import Any
 
 from actors import Ref
 from orchestrator.apiserver.keys import object_key
@@ -15,7 +14,7 @@ from orchestrator.apiserver.nodes.relations import FOLLOWED, PODS, Relations
 from orchestrator.apiserver.nodes.rules import decide
 from orchestrator.apiserver.rbac import Attributes
 from orchestrator.apiserver.storage import Storage
-from orchestrator.store.protocol import Changes, Watch
+from orchestrator.store.protocol import Changes, Watch, WatchFrame
 
 BATCH = 128
 """The number of objects indexed before yielding to the event loop: a list may have all pods of a large cluster."""
@@ -26,7 +25,7 @@ TAG = "nodes:"
 class Feed:
     """``subscriber`` is the server's actor, which passes the frames on to ``apply`` and ``follow``."""
 
-    def __init__(self, storage: Storage, subscriber: Ref[Any]) -> None:
+    def __init__(self, storage: Storage, subscriber: Ref[WatchFrame]) -> None:
         self.relations = Relations()
         self._storage = storage
         self._subscriber = subscriber

@@ -6,20 +6,30 @@ Each event contains the previous value. This shows whether an object enters or l
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, assert_never
 
-from actors import Actor, Exit, Ref
+from actors import Actor, Down, Exit, Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.reads.selection import Selection
 from orchestrator.apiserver.storage import Storage, encoded_of
 from orchestrator.apiserver.versions import Form, read_as
-from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, Value, WatchCredit, WatchEnded
+from orchestrator.store.protocol import (
+    Changes,
+    Event,
+    Refusal,
+    Unwatch,
+    Value,
+    WatchControl,
+    WatchCredit,
+    WatchEnded,
+    WatchFrame,
+)
 
 
 class FilteredWatch(Actor):
     """Forwards the events that match the selection. Stops with its subscriber or with the store's watch."""
 
-    def __init__(self, subscriber: Ref[Any], selection: Selection, storage: Storage, form: Form | None) -> None:
+    def __init__(self, subscriber: Ref[WatchFrame], selection: Selection, storage: Storage, form: Form | None) -> None:
         self._subscriber = subscriber
         self._selection = selection
         self._storage = storage
@@ -29,7 +39,7 @@ class FilteredWatch(Actor):
     async def start(self) -> None:
         self.context.watch(self._subscriber)
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: WatchFrame | WatchControl | Down) -> Any:
         match message:
             case Changes():
                 self._watch = message.watch
@@ -44,8 +54,10 @@ class FilteredWatch(Actor):
                 self.context.stop()
             case Unwatch() | WatchCredit():
                 await self._storage.tell(message)
-            case _:
+            case Down():
                 self.context.stop()
+            case _:
+                assert_never(message)
 
     async def stop(self, exit: Exit) -> None:
         if self._watch:

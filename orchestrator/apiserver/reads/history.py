@@ -18,8 +18,8 @@ from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import STORE_SECONDS, Storage
 from orchestrator.apiserver.versions import form_of, read_as
 from orchestrator.client.protocol import Verb
-from orchestrator.store.archive.protocol import UNUSABLE
-from orchestrator.store.protocol import Committed, Until, Versions
+from orchestrator.store.archive.protocol import UNUSABLE, RecorderRequest
+from orchestrator.store.protocol import Committed, StoreRequest, Until, Versions
 
 MAX_VERSIONS = 200
 MAX_SEARCHED = 2_000
@@ -34,7 +34,7 @@ _metadata = msgspec.msgpack.Decoder(dict[str, Any]).decode
 
 
 async def read_history(
-    storage: Storage, recorder: Ref[Any] | None, authorizer: Authorizer, kinds: Catalog, asked: ReadHistory
+    storage: Storage, recorder: Ref[RecorderRequest] | None, authorizer: Authorizer, kinds: Catalog, asked: ReadHistory
 ) -> History:
     """Requires the current permission to ``get`` the object. For a deleted object, access is checked by name."""
     target = asked.target
@@ -100,7 +100,9 @@ def _meaning(version: Committed) -> object:
     return version.deleted, kept, rest
 
 
-async def ask_history(store: Ref[Any], recorder: Ref[Any] | None, query: Versions | Until) -> list[Committed]:
+async def ask_history(
+    store: Ref[StoreRequest], recorder: Ref[RecorderRequest] | None, query: Versions | Until
+) -> list[Committed]:
     """Ask the history recorder for the versions, or the store if there is no recorder."""
     found: list[Committed]
     if recorder is not None:

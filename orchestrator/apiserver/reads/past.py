@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import TypeVar, cast
 
 from actors import Ref, Refused
 from orchestrator.apimachinery import errors
@@ -11,8 +11,8 @@ from orchestrator.apimachinery.durations import parse_duration_with_days
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.door_messages import FoundMoment
 from orchestrator.apiserver.storage import STORE_SECONDS, Storage
-from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindMoment, Moment
-from orchestrator.store.protocol import GetReply, RangeReply
+from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindMoment, Moment, RecorderRequest
+from orchestrator.store.protocol import GetReply, HistoryRead, RangeReply, StoreRequest
 
 EXPECTED = "expected a revision, a time such as 2026-12-20T14:05:00Z, or how long ago, such as 10m"
 MAX_DIGITS = 18
@@ -25,8 +25,8 @@ R = TypeVar("R")
 class PastStorage(Storage):
     """The store as it was at ``revision``. ``source`` is the recorder, or the store itself for its last minutes."""
 
-    def __init__(self, source: Ref[Any], revision: int) -> None:
-        super().__init__(source)
+    def __init__(self, source: Ref[HistoryRead], revision: int) -> None:
+        super().__init__(cast("Ref[StoreRequest]", source))  # Only ``get`` and ``range`` are called on the past.
         self._revision = revision
 
     async def get(self, keys: Sequence[str], revision: int = 0) -> GetReply:
@@ -61,7 +61,7 @@ async def explained(asked: Awaitable[R]) -> R:
         raise
 
 
-async def find_moment(recorder: Ref[Any] | None, text: str, now: float) -> FoundMoment:
+async def find_moment(recorder: Ref[RecorderRequest] | None, text: str, now: float) -> FoundMoment:
     """The revision that ``text`` means: see ``EXPECTED``."""
     try:
         asked = _parsed(text, now)

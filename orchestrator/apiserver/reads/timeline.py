@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from actors import Ref
 from orchestrator.api.custom.catalog import Catalog
 from orchestrator.apiserver.authorizer import Authorizer, attributes_of_target
@@ -12,6 +10,7 @@ from orchestrator.apiserver.keys import resource_prefix, split_key
 from orchestrator.apiserver.reads.history import ask_history, origin_of
 from orchestrator.apiserver.storage import Storage
 from orchestrator.client.protocol import Target, Verb
+from orchestrator.store.archive.protocol import RecorderRequest
 from orchestrator.store.protocol import Committed, Until
 
 MAX_CHANGES = 1_000
@@ -34,7 +33,7 @@ OBJECT_PARTS = 3
 
 
 async def read_timeline(
-    storage: Storage, recorder: Ref[Any] | None, authorizer: Authorizer, kinds: Catalog, asked: ReadTimeline
+    storage: Storage, recorder: Ref[RecorderRequest] | None, authorizer: Authorizer, kinds: Catalog, asked: ReadTimeline
 ) -> Timeline:
     """Read the timeline. It includes only changes of objects that the caller may read now."""
     resources = {resource_prefix(one.group, one.plural): one for one in reversed(kinds.resources)}

@@ -7,7 +7,6 @@ current state, the response contains the objects, and the frames continue from t
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Any
 
 from actors import Ref, temporary
 from orchestrator.apimachinery import errors
@@ -19,9 +18,9 @@ from orchestrator.apiserver.reads.selection import Selection, selection
 from orchestrator.apiserver.storage import Storage, encoded_of
 from orchestrator.apiserver.versions import form_of
 from orchestrator.client.protocol import Response
-from orchestrator.store.protocol import Watch
+from orchestrator.store.protocol import Watch, WatchFrame
 
-Spawn = Callable[..., Awaitable[Ref[Any]]]
+Spawn = Callable[..., Awaitable[Ref[WatchFrame]]]
 """The type of the server's ``context.spawn``, which starts a child actor."""
 
 
@@ -91,7 +90,13 @@ async def _grant(storage: Storage, spawn: Spawn, call: Call, chosen: Selection, 
 
 
 def _watch(
-    call: Call, subscriber: Ref[Any], prefix: str, key: str, revision: int, chosen: Selection, previous: bool = False
+    call: Call,
+    subscriber: Ref[WatchFrame],
+    prefix: str,
+    key: str,
+    revision: int,
+    chosen: Selection,
+    previous: bool = False,
 ) -> Watch:
     return Watch(
         subscriber,

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable
-from typing import Any
 
 from actors import Ref
 from orchestrator.api.schema import schema
@@ -35,6 +34,7 @@ from orchestrator.apiserver.streaming.addresses import (
 )
 from orchestrator.apiserver.streaming.locate import CONNECT
 from orchestrator.apiserver.writes.write import Admit
+from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.protocol import Request, Target, Verb
 
 SIMULATED = "simulated:"
@@ -49,7 +49,7 @@ class Backends:
         storage: Storage,
         authorizer: Authorizer,
         admit: Admit,
-        nodes: Callable[[str], Ref[Any]] | None,
+        nodes: Callable[[str], Ref[NodeRequest]] | None,
         source: random.Random,
     ) -> None:
         self._storage = storage

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
 from actors import Ref
 from orchestrator.api.custom.catalog import Catalog
@@ -17,6 +16,7 @@ from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.rbac import Attributes
 from orchestrator.apiserver.storage import Storage, encoded_of
 from orchestrator.apiserver.writes.write import Action, Admit, Operation
+from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.protocol import Request, Target, Verb
 
 DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
@@ -36,7 +36,7 @@ class Locator:
     """Finds the kubelet and the container for a stream. ``nodes`` None: this server reaches no kubelets."""
 
     def __init__(
-        self, storage: Storage, authorizer: Authorizer, admit: Admit, nodes: Callable[[str], Ref[Any]] | None
+        self, storage: Storage, authorizer: Authorizer, admit: Admit, nodes: Callable[[str], Ref[NodeRequest]] | None
     ) -> None:
         self._storage = storage
         self._authorizer = authorizer

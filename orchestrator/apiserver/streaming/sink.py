@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any
+from typing import Any, assert_never
 
 from actors import Actor, Ask, AskTimeout, Down, Mailbox, MailboxFull, Ref, Refused, Tell, temporary
 from orchestrator.apimachinery import errors
@@ -23,8 +23,11 @@ from orchestrator.client.node import (
     OpenPort,
     Output,
     Resize,
+    SessionInput,
+    SessionOutput,
 )
 from orchestrator.client.node_images import LoadImages
+from orchestrator.client.node_requests import NodeRequest
 
 OPEN_SECONDS = 30.0
 MAILBOX_FRAMES = OUTPUT_CREDIT * 2
@@ -34,7 +37,7 @@ Open = OpenLog | OpenExec | OpenAttach | OpenPort
 class Follow(Ask[None], wire_name="orchestrator.apiserver.streaming.sink.Follow"):
     """Monitor this session's actor and end with it."""
 
-    session: Ref[Any]
+    session: Ref[SessionInput]
 
 
 class _Gone(Tell, wire_name="orchestrator.apiserver.streaming.sink._Gone"):
@@ -51,7 +54,7 @@ class SessionSink(Actor):
         self._credit = credit
         self._ended = ended
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: SessionOutput | Follow | Down | _Gone) -> Any:
         match message:
             case Output():
                 self._frames.put_nowait(message)
@@ -69,6 +72,8 @@ class SessionSink(Actor):
                 self.context.ref.tell_nowait(_Gone())
             case _Gone():
                 self._frames.put_nowait(Finished(None, "the session's node went away"))
+            case _:
+                assert_never(message)
         return None
 
 
@@ -81,8 +86,8 @@ class Session:
         self._credit = asyncio.Semaphore(INPUT_CREDIT)
         self._taken = 0
         self._ended = asyncio.Event()
-        self._sink: Ref[Any] | None = None
-        self._session: Ref[Any] | None = None
+        self._sink: Ref[Follow | SessionOutput] | None = None
+        self._session: Ref[SessionInput] | None = None
 
     async def __aenter__(self) -> Session:
         context = self._actor.context
@@ -99,11 +104,11 @@ class Session:
             await self._actor.context.stop_child(self._sink)
 
     @property
-    def sink(self) -> Ref[Any]:
+    def sink(self) -> Ref[Follow | SessionOutput]:
         assert self._sink is not None
         return self._sink
 
-    async def open(self, node: Ref[Any], message: Open | LoadImages) -> None:
+    async def open(self, node: Ref[NodeRequest], message: Open | LoadImages) -> None:
         """Open the session. Raises ``StatusError`` if the kubelet refuses or does not answer."""
         try:
             opened: Opened = await node.ask(message, OPEN_SECONDS)

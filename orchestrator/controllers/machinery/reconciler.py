@@ -132,8 +132,8 @@ class Reconciler(Actor):
         for number, watched in enumerate(watches):
             await self.informers.subscribe(watched.kind, me, watched.keys, tag=str(number))
 
-    async def receive(self, message: Any) -> Any:
-        if isinstance(message, Enqueue):
+    async def receive(self, message: Enqueue) -> Any:
+        if isinstance(message, Enqueue):  # A subclass may pass on any message that it does not handle itself.
             for key, causes in zip(message.keys, message.causes, strict=True):
                 self.queue.add(key, causes)
             if not self._synced:

@@ -22,6 +22,7 @@ from orchestrator.client.https import HttpTransport
 from orchestrator.client.informer import Informer
 from orchestrator.client.informers import Informers
 from orchestrator.client.kubeconfig import Access, load
+from orchestrator.client.messages import InformerRequest
 from orchestrator.client.recorder import EventWriter, Recorder
 from orchestrator.controllers.machinery.controller import Controller
 
@@ -62,7 +63,7 @@ async def run_controllers(*controllers: type[Controller], access: Access | None 
 
 
 async def _specs(system: System, client: Client, controllers: tuple[type[Controller], ...]) -> list[ChildSpec]:
-    async def spawn(make: Callable[[], Informer], name: str) -> Ref[Any]:
+    async def spawn(make: Callable[[], Informer], name: str) -> Ref[InformerRequest]:
         return await system.spawn(_member(make, name))
 
     informers = Informers(client, spawn)

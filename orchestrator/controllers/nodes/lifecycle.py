@@ -18,6 +18,7 @@ from actors import Tell, Timer
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import LEASES, NODES, PODS, Kind
+from orchestrator.client.messages import Enqueue
 from orchestrator.client.protocol import Want
 from orchestrator.client.requests import patch
 from orchestrator.client.view import View
@@ -71,7 +72,7 @@ class NodeLifecycle(Controller, kind=NODES):
 
     workers: ClassVar[int] = 16
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: Enqueue | Monitor) -> Any:
         if isinstance(message, Monitor):
             if all(cache.synced for cache in self.caches.values()):
                 self._monitor()

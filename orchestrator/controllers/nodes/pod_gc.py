@@ -13,6 +13,7 @@ import msgspec
 from actors import Tell
 from orchestrator.client.cache import Cache
 from orchestrator.client.kinds import NODES, PODS
+from orchestrator.client.messages import Enqueue
 from orchestrator.client.protocol import Request, Want
 from orchestrator.client.requests import delete
 from orchestrator.client.view import View
@@ -86,7 +87,7 @@ class PodCollector(Controller, kind=PODS):
         await super().start()
         self.context.send_every(PERIOD_SECONDS, Sweep())
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: Enqueue | Sweep) -> Any:
         if isinstance(message, Sweep):
             if all(cache.synced for cache in self.caches.values()):
                 self._sweep()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, assert_never
 
 import msgspec
 
@@ -10,6 +10,7 @@ from actors import Actor, Exit, Refused, temporary
 from orchestrator.client.node import OpenAttach, Opened, OpenExec, OpenLog, OpenPort
 from orchestrator.client.node_frames import SESSION, USAGE, Open
 from orchestrator.client.node_images import Images, ListImages, LoadImages, RemoveImage
+from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.node_usage import NodeStats, NodeUsage, PodStats, PodUsage
 from orchestrator.kubelet.remote.door import KubeletDoor
 from orchestrator.kubelet.remote.stream import RemoteStream
@@ -22,7 +23,7 @@ class RemoteKubelet(Actor):
     def __init__(self, door: KubeletDoor) -> None:
         self._door = door
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: NodeRequest) -> Any:
         match message:
             case OpenLog() | OpenExec() | OpenAttach() | OpenPort() | LoadImages():
                 return self.context.later(self._session(message), "open session")
@@ -34,7 +35,8 @@ class RemoteKubelet(Actor):
                 return self.context.later(self._images(), "list images")
             case RemoveImage(name=name):
                 return self.context.later(self._remove(name), "remove image")
-        raise Refused("failed", f"{type(message).__name__} is not for nodes on other machines")
+            case _:
+                assert_never(message)
 
     async def stop(self, exit: Exit) -> None:
         await self._door.close()

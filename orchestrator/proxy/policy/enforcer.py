@@ -6,7 +6,7 @@ The modules that compute the rules are imported when the first policy appears.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, assert_never
 
 from actors import Actor, Tell
 from orchestrator.client.cache import Cache
@@ -72,7 +72,7 @@ class Enforcer(Actor):
     async def start(self) -> None:
         self._policies = await self._informers.subscribe(NETWORKPOLICIES, self.context.ref, _policy_changed)
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: Enqueue | Sync | Retry | Isolate) -> Any:
         match message:
             case Enqueue():
                 if not self._waiting:
@@ -86,6 +86,8 @@ class Enforcer(Actor):
                 await self._sync()
             case Isolate():
                 await self._isolate(message)
+            case _:
+                assert_never(message)
         return None
 
     async def _isolate(self, message: Isolate) -> None:

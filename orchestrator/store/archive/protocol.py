@@ -8,6 +8,7 @@ from __future__ import annotations
 import msgspec
 
 from actors import Ask
+from orchestrator.store.protocol import HistoryRead
 
 NOT_KEPT = "not kept"
 """The code of ``Refused`` for a revision or time that is not recorded. The message says what is recorded."""
@@ -27,3 +28,7 @@ class FindMoment(Ask[Moment], wire_name="orchestrator.store.archive.protocol.Fin
 
     revision: int = 0
     at: int = 0
+
+
+RecorderRequest = HistoryRead | FindMoment
+"""The requests that the recorder of the history accepts."""

@@ -12,13 +12,13 @@ import sqlite3
 import threading
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, TypeVar, assert_never
 
 from actors import Actor, AskTimeout, Exit, Ref, Refused
 from orchestrator.store.archive.blocks import Blocks, decode
 from orchestrator.store.archive.files import Files, NotKept, TooSmall
 from orchestrator.store.archive.keeping import Keeping
-from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindMoment, Moment
+from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindMoment, Moment, RecorderRequest
 from orchestrator.store.errors import LogError, UnknownFormat
 from orchestrator.store.protocol import (
     Committed,
@@ -29,6 +29,7 @@ from orchestrator.store.protocol import (
     Since,
     SinceReply,
     StatusReply,
+    StoreRequest,
     StoreStatus,
     Until,
     Versions,
@@ -54,7 +55,7 @@ T = TypeVar("T")
 class Recorder(Actor):
     """``key_file``: the encryption keys of the store, if it has any."""
 
-    def __init__(self, store: Ref[Any], folder: Path, keeping: Keeping, key_file: Path | None = None) -> None:
+    def __init__(self, store: Ref[StoreRequest], folder: Path, keeping: Keeping, key_file: Path | None = None) -> None:
         self._store = store
         self._folder = folder
         self._keeping = keeping
@@ -84,7 +85,7 @@ class Recorder(Actor):
         """Stop without a last fetch: the changes since the last batch are fetched after the next start."""
         await self._with_files(self._files.close)
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: RecorderRequest) -> Any:
         match message:
             case Get():
                 return self.context.later(self._get(message))
@@ -96,7 +97,8 @@ class Recorder(Actor):
                 return self.context.later(self._read(revision, self._files.until, revision, after))
             case FindMoment():
                 return self.context.later(self._moment(message))
-        return None
+            case _:
+                assert_never(message)
 
     # Recording
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Awaitable
-from typing import Any, TypeVar
+from typing import Any, TypeVar, assert_never
 
 from actors import Actor, Down, Exit, Refused, Tell
 from orchestrator.store.causes import causes, changed
@@ -56,6 +56,7 @@ from orchestrator.store.protocol import (
     SinceReply,
     SnapshotReply,
     StatusReply,
+    StoreRequest,
     StoreStatus,
     Txn,
     Until,
@@ -103,6 +104,9 @@ class _RenewLease(Tell, wire_name="orchestrator.store.etcd.store._RenewLease"):
     """A timer message: take a new etcd lease for the stored replies to requests that may be retried."""
 
 
+EtcdStoreMessage = StoreRequest | Down | _Again | _Progress | _CompactNow | _RenewLease
+
+
 class EtcdStore(Actor):
     """``endpoints``: ``host:port`` or URLs of the gateways of one etcd cluster."""
 
@@ -140,7 +144,7 @@ class EtcdStore(Actor):
         self.context.send_every(COMPACT_MAX_SECONDS, _CompactNow())
         self.context.send_every(REQUEST_LEASE_SECONDS / 2, _RenewLease())
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: EtcdStoreMessage) -> Any:
         match message:
             case Batch():
                 to_command(message, 0)
@@ -191,6 +195,8 @@ class EtcdStore(Actor):
                 self.context.task(self._compact(), "compact")
             case _RenewLease():
                 self.context.task(self._renew_lease(), "lease")
+            case _:
+                assert_never(message)
         return None
 
     async def stop(self, exit: Exit) -> None:

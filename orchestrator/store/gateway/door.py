@@ -10,7 +10,7 @@ import asyncio
 import contextlib
 import os
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, assert_never
 
 import msgspec
 import orjson
@@ -39,7 +39,16 @@ from orchestrator.store.gateway.messages import (
 )
 from orchestrator.store.gateway.txn import Transactions, check_put
 from orchestrator.store.gateway.watching import Streams
-from orchestrator.store.protocol import BatchReply, Changes, Get, StoreStatus, WatchEnded
+from orchestrator.store.protocol import (
+    BatchReply,
+    Changes,
+    Get,
+    MembershipRequest,
+    StoreRequest,
+    StoreStatus,
+    WatchEnded,
+    WatchFrame,
+)
 
 MAX_CONNECTIONS = 20_000
 BACKLOG = 1_024
@@ -58,7 +67,9 @@ class Listening(Ask[str], wire_name="orchestrator.store.gateway.door.Listening")
 class Gateway(Actor):
     """Serves on ``host`` and ``port`` (0: a free one), or on the socket file ``path``, which only its owner can use."""
 
-    def __init__(self, store: Ref[Any], *, host: str = "127.0.0.1", port: int = 0, path: str = "") -> None:
+    def __init__(
+        self, store: Ref[StoreRequest | MembershipRequest], *, host: str = "127.0.0.1", port: int = 0, path: str = ""
+    ) -> None:
         self._store = store
         self._address = (host, port)
         self._path = path
@@ -90,12 +101,14 @@ class Gateway(Actor):
         for number in range(PUMPS):
             self.context.task(self._puts.pump(), f"puts-{number}")
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: WatchFrame | Listening) -> Any:
         match message:
             case Changes() | WatchEnded():
                 self._streams.receive(message)
             case Listening():
                 return self.url
+            case _:
+                assert_never(message)
         return None
 
     async def stop(self, exit: Exit) -> None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from typing import Any
 
 from actors import Ref
 from orchestrator.store.gateway.answers import FIRST_REVISION, Header, Json, key_values, pruned
@@ -35,6 +34,7 @@ from orchestrator.store.protocol import (
     Outcome,
     Range,
     Result,
+    StoreRequest,
     StoreStatus,
     Value,
 )
@@ -67,7 +67,7 @@ Done = Callable[[BatchReply | GatewayError, int], None]
 class Puts:
     """The waiting puts, which a few tasks send to the store in batches. None is sent while ``exclusive`` is held."""
 
-    def __init__(self, store: Ref[Any]) -> None:
+    def __init__(self, store: Ref[StoreRequest]) -> None:
         self._store = store
         self._waiting: list[tuple[Change, Done]] = []
         # Set when a batch may be sent.
@@ -153,7 +153,7 @@ def change_of(put: PutRequest) -> Change:
 class Reader:
     """Reads ranges of the store."""
 
-    def __init__(self, store: Ref[Any], header: Header) -> None:
+    def __init__(self, store: Ref[StoreRequest], header: Header) -> None:
         self._store = store
         self._header = header
 

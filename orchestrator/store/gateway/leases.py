@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from base64 import b64encode
-from typing import Any
 
 from actors import Ref, Refused
 from orchestrator.store.gateway.answers import Header, Json, pruned
@@ -15,12 +14,13 @@ from orchestrator.store.protocol import (
     LeaseList,
     LeaseRevoke,
     LeaseStatus,
+    StoreRequest,
     StoreStatus,
 )
 
 
 class Leases:
-    def __init__(self, store: Ref[Any], header: Header) -> None:
+    def __init__(self, store: Ref[StoreRequest], header: Header) -> None:
         self._store = store
         self._header = header
 

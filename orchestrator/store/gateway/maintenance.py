@@ -6,7 +6,6 @@ import asyncio
 import os
 import tempfile
 from base64 import b64encode
-from typing import Any
 
 import orjson
 
@@ -21,11 +20,13 @@ from orchestrator.store.protocol import (
     MemberPromote,
     MemberRemove,
     MemberReply,
+    MembershipRequest,
     MoveLeader,
     SaveSnapshot,
     SetQuota,
     SnapshotReply,
     StatusReply,
+    StoreRequest,
     StoreStatus,
 )
 
@@ -39,7 +40,7 @@ SNAPSHOT_SECONDS = 600.0
 
 
 class Maintenance:
-    def __init__(self, store: Ref[Any], header: Header, url: str) -> None:
+    def __init__(self, store: Ref[StoreRequest | MembershipRequest], header: Header, url: str) -> None:
         self._store = store
         self._header = header
         self._url = url

@@ -7,8 +7,6 @@ if that is still the current one. Otherwise it is evaluated again.
 
 from __future__ import annotations
 
-from typing import Any
-
 from actors import Ref
 from orchestrator.store.gateway.answers import FIRST_REVISION, Header, Json, content_of, key_value, key_values, pruned
 from orchestrator.store.gateway.errors import (
@@ -40,6 +38,7 @@ from orchestrator.store.protocol import (
     Get,
     Outcome,
     Relation,
+    StoreRequest,
     Target,
     Txn,
     TxnReply,
@@ -59,7 +58,7 @@ NATIVE = {
 
 
 class Transactions:
-    def __init__(self, store: Ref[Any], header: Header, reader: Reader, puts: Puts) -> None:
+    def __init__(self, store: Ref[StoreRequest], header: Header, reader: Reader, puts: Puts) -> None:
         self._store = store
         self._header = header
         self._reader = reader

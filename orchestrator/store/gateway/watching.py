@@ -7,7 +7,6 @@ read what was written gets no credit. So its events wait in the store, which lim
 from __future__ import annotations
 
 import itertools
-from typing import Any
 
 import orjson
 
@@ -22,11 +21,13 @@ from orchestrator.store.protocol import (
     Changes,
     Event,
     Refusal,
+    StoreRequest,
     StoreStatus,
     Unwatch,
     Watch,
     WatchCredit,
     WatchEnded,
+    WatchFrame,
     WatchReply,
 )
 
@@ -67,7 +68,7 @@ class Stream:
 class Streams:
     """All watch streams. ``receive`` takes the frames that the store sends to ``subscriber``."""
 
-    def __init__(self, store: Ref[Any], subscriber: Ref[Any], header: Header) -> None:
+    def __init__(self, store: Ref[StoreRequest], subscriber: Ref[WatchFrame], header: Header) -> None:
         self._store = store
         self._subscriber = subscriber
         self._header = header

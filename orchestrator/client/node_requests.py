@@ -1,0 +1,9 @@
+"""The requests that the API server sends to a node: for usage, sessions and images. No request changes a pod."""
+
+from __future__ import annotations
+
+from orchestrator.client.node import OpenAttach, OpenExec, OpenLog, OpenPort
+from orchestrator.client.node_images import ListImages, LoadImages, RemoveImage
+from orchestrator.client.node_usage import NodeStats, PodStats
+
+NodeRequest = PodStats | NodeStats | OpenLog | OpenExec | OpenAttach | OpenPort | ListImages | LoadImages | RemoveImage
