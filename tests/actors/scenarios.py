@@ -59,6 +59,7 @@ from tests.actors.workload import (
     Watcher,
     instance,
 )
+from tests.polling import wait_until
 
 SENDERS = 2
 STEPS = 12
@@ -122,7 +123,11 @@ async def kills(scene: Scene) -> None:
         victim = await scene.system.spawn(Hand, scene.ledger, name=f"victim{number}", backoff=FAST)
         for _ in range(chance.choice((1, 2))):
             await watcher.tell(Look(victim))
-        await scene.until(lambda path=victim.path: scene.ledger.watches[path] > scene.ledger.downs[path], 0.001)  # type: ignore[misc]
+        await wait_until(
+            lambda path=victim.path: scene.ledger.watches[path] > scene.ledger.downs[path],
+            timeout_seconds=None,
+            interval_seconds=0.001,
+        )
         for _ in range(3):
             await watcher.tell(Mail())
         await asyncio.sleep(chance.choice((0.0, 0.001, 0.003)))
@@ -311,7 +316,7 @@ async def link(scene: Scene) -> None:
     await system.spawn(Link, name="link")
     await system.spawn(Receiver, scene.ledger, name="receiver")
     courier: Ref[Any] = await system.spawn(Courier, PARCELS, name="courier", restart=temporary)
-    await scene.until(lambda: courier.path not in system.cells)
+    await wait_until(lambda: courier.path not in system.cells, timeout_seconds=None, interval_seconds=0.01)
     scene.ledger.objects(scene.ledger.delivered == list(range(PARCELS)), f"arrived: {scene.ledger.delivered}")
 
 

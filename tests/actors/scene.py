@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import random
-from collections.abc import Callable
 
 from actors import Backoff, System
 from actors.testing import MemoryNetwork
 from tests.actors.ledger import Ledger, Violation
+from tests.polling import wait_until
 
 WORKERS = 3
 FAST = Backoff(0.01, 0.1)
@@ -34,11 +33,7 @@ class Scene:
         return cell is not None and cell.state.value == "running"
 
     async def until_alive(self, path: str) -> None:
-        await self.until(lambda: self.alive(path))
-
-    async def until(self, true: Callable[[], bool], step: float = 0.01) -> None:
-        while not true():  # noqa: ASYNC110  (what is waited for is in the system, not in an event)
-            await asyncio.sleep(step)
+        await wait_until(lambda: self.alive(path), timeout_seconds=None, interval_seconds=0.01)
 
     def kill(self, path: str) -> None:
         if not self.system.kill(path):

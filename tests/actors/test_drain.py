@@ -52,7 +52,7 @@ class Sink(Actor):
         self.done.append(message.number)
 
 
-class Stage(Actor):
+class Relay(Actor):
     """Passes items on, in one of the ways in which an actor can."""
 
     def __init__(self, to: Ref[Any], way: str) -> None:
@@ -108,9 +108,9 @@ async def test_a_drain_follows_the_work_from_actor_to_actor(way: str) -> None:
     """SEMANTICS 7.8"""
     done: list[int] = []
     async with System(drain_seconds=60.0) as system:
-        stage = await system.spawn(Stage, system.ref("sink"), way)
+        relay = await system.spawn(Relay, system.ref("sink"), way)
         await system.spawn(Sink, done, name="sink")
-        await fill(stage, range(3))
+        await fill(relay, range(3))
     assert sorted(done) == [0, 1, 2]
 
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from orchestrator.client.protocol import Options, Verb
-from tests.apiserver.desk import config_map, desk, request
+from tests.apiserver.harness import config_map, request, start_api_server
 
 
 async def test_a_new_object_may_name_a_revision_in_a_dry_run_alone() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         body = config_map("a")
         body["metadata"]["resourceVersion"] = "7"
         create = request(Verb.CREATE, "configmaps", body=body)

@@ -14,7 +14,7 @@ from orchestrator.apiserver.server import ApiServer
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import Batch, Change, LeaseGrant
 from orchestrator.store.store import Store
-from tests.apiserver.desk import Desk, body_of
+from tests.apiserver.harness import ApiServerHarness, body_of
 
 FIRST, SECOND, OTHER_PORT = Server(6443, "10.0.0.1"), Server(6443, "10.0.0.2"), Server(6444, "10.0.0.1")
 
@@ -26,13 +26,13 @@ class Servers:
         self.system = system
         self.clock = clock
         self.store = store
-        self.desks: dict[Server, Desk] = {}
+        self.desks: dict[Server, ApiServerHarness] = {}
 
     async def start(self, server: Server, *, several: bool = True) -> None:
         config = ServerConfig(advertise_address=server.address, advertise_port=server.port, several=several)
         spec = child(partial(ApiServer, self.store, config), name=_name(server), restart=Restart.TEMPORARY)
         ref = await self.system.spawn(spec)
-        self.desks[server] = Desk(self.system, ref)
+        self.desks[server] = ApiServerHarness(self.system, ref)
         await self.clock.advance(RECONCILE_SECONDS)
 
     async def stop(self, server: Server) -> None:

@@ -20,7 +20,7 @@ from orchestrator.apiserver.storage import Storage, encoded_of
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import Change, SetQuota
 from orchestrator.store.store import Store
-from tests.apiserver.desk import Desk
+from tests.apiserver.harness import ApiServerHarness
 
 SCHEDULER = object_key(RBAC, "clusterroles", "", "system:kube-scheduler")
 EDIT = object_key(RBAC, "clusterroles", "", "edit")
@@ -39,8 +39,10 @@ class Stopped:
         self.system = system
         self.storage = Storage(store)
 
-    async def start(self) -> Desk:
-        return Desk(self.system, await self.system.spawn(partial(ApiServer, self.storage.store, ServerConfig())))
+    async def start(self) -> ApiServerHarness:
+        return ApiServerHarness(
+            self.system, await self.system.spawn(partial(ApiServer, self.storage.store, ServerConfig()))
+        )
 
     async def run_once(self) -> int:
         """Starts and stops a server. Returns the number of its writes."""

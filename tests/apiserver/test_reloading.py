@@ -13,7 +13,7 @@ from orchestrator.apiserver.flags import server_settings
 from orchestrator.apiserver.reloading import CHECK_SECONDS
 from orchestrator.client.protocol import Identity
 from tests.apiserver.authentication.test_bootstrap_tokens import review
-from tests.apiserver.desk import Desk, desk
+from tests.apiserver.harness import ApiServerHarness, start_api_server
 
 TAKEN_OVER_SECONDS = CHECK_SECONDS + 0.1
 """After this time a changed file was read."""
@@ -32,14 +32,14 @@ def config(**files: Path) -> ServerConfig:
     return ServerConfig(**server_settings({f"{name}-config": str(path) for name, path in files.items()}))
 
 
-def jane(api: Desk) -> Desk:
-    return Desk(api.system, api.api, Identity("jane", (), remote=True))
+def jane(api: ApiServerHarness) -> ApiServerHarness:
+    return ApiServerHarness(api.system, api.api, Identity("jane", (), remote=True))
 
 
 async def test_changed_authorizers_decide(tmp_path: Path) -> None:
     path = tmp_path / "authorization.yaml"
     write(path, "AuthorizationConfiguration", authorizers=[RBAC])
-    async with desk(config(authorization=path)) as api:
+    async with start_api_server(config(authorization=path)) as api:
         assert (await jane(api).list("pods")).code == 403
         write(path, "AuthorizationConfiguration", authorizers=[RBAC, ALL])
         await api.system.clock.sleep(TAKEN_OVER_SECONDS)
@@ -59,7 +59,7 @@ async def test_an_issuer_that_is_added_is_known(tmp_path: Path) -> None:
     path = tmp_path / "authentication.yaml"
     token = jwt.encode({"iss": "https://login.example.com"}, "x" * 32, "HS256")
     write(path, "AuthenticationConfiguration", jwt=[])
-    async with desk(config(authentication=path)) as api:
+    async with start_api_server(config(authentication=path)) as api:
 
         async def is_known() -> bool:
             """The issuer refuses the algorithm before it needs a key."""

@@ -7,7 +7,7 @@ from orchestrator.apiserver.versions import (
     event_to_core,
 )
 from orchestrator.client.protocol import Request, Target, Verb
-from tests.apiserver.desk import desk, encode
+from tests.apiserver.harness import encode, start_api_server
 
 
 def test_an_event_goes_there_and_back() -> None:
@@ -33,7 +33,7 @@ def test_what_v1_cannot_say_waits_in_an_annotation() -> None:
 
 async def test_an_object_created_in_another_version_has_the_status_of_the_stored_one() -> None:
     spec = {"scaleTargetRef": {"kind": "Deployment", "name": "a", "apiVersion": "apps/v1"}, "maxReplicas": 3}
-    async with desk() as api:
+    async with start_api_server() as api:
         for version in ("v1", "v2"):
             target = Target("autoscaling", version, "horizontalpodautoscalers", "default")
             body = encode({"metadata": {"name": version}, "spec": spec})

@@ -16,7 +16,7 @@ from orchestrator.client.kinds import CONFIGMAPS, EVENTS, LEASES
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Identity, Request, Response
 from orchestrator.client.recorder import BURST, MAX_MESSAGE_CHARACTERS, MAX_TOGETHER, Involved, record
-from tests.controllers.stage import stage
+from tests.controllers.harness import ControllerHarness
 
 
 def config(name: str, **data: str) -> Object:
@@ -24,7 +24,7 @@ def config(name: str, **data: str) -> Object:
 
 
 async def test_each_verb_has_its_effect() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         made = await s.client.create(CONFIGMAPS, config("one", a="1"))
         assert made["metadata"]["uid"]
         made["data"] = {"a": "2"}
@@ -37,14 +37,14 @@ async def test_each_verb_has_its_effect() -> None:
 
 
 async def test_a_refusal_is_a_status_error() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         with pytest.raises(StatusError) as caught:
             await s.client.get(CONFIGMAPS, "none", "default")
         assert (caught.value.code, caught.value.reason) == (404, "NotFound")
 
 
 async def test_an_update_of_an_old_revision_is_a_conflict() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         made = await s.client.create(CONFIGMAPS, config("one"))
         await s.client.patch(CONFIGMAPS, "one", "default", {"data": {"b": "3"}})
         with pytest.raises(StatusError) as caught:
@@ -53,7 +53,7 @@ async def test_an_update_of_an_old_revision_is_a_conflict() -> None:
 
 
 async def test_a_batch_has_a_response_for_each_request() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         writes = [requests.create(CONFIGMAPS, config(name)) for name in ("a", "a", "b")]
         assert [response.code for response in await s.client.batch(writes)] == [201, 409, 201]
 
@@ -66,7 +66,7 @@ async def test_a_large_batch_is_split_at_the_bound() -> None:
             sizes.append(len(requests))
             return await super().batch(requests)
 
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         transport = s.client.transport
         assert isinstance(transport, MailboxTransport)
         client = Client(Counting(transport.api, Identity("test")))
@@ -76,7 +76,7 @@ async def test_a_large_batch_is_split_at_the_bound() -> None:
 
 
 async def test_equal_events_are_counted_and_their_rate_is_limited() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         about = Involved("v1", "Pod", "default", "web", "uid-1")
         for _ in range(3):
             s.recorder.event(about, "Normal", "Started", "it runs")
@@ -90,7 +90,7 @@ async def test_equal_events_are_counted_and_their_rate_is_limited() -> None:
 
 
 async def test_events_of_one_message_are_written_and_counted_separately() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         abouts = [Involved("v1", "Pod", "default", f"p{number}", f"uid-{number}") for number in range(MAX_TOGETHER + 3)]
         said = [record(about, "Normal", "Scheduled", "m" * (MAX_MESSAGE_CHARACTERS + 1)) for about in abouts]
         s.recorder.events([*said, said[0]])
@@ -118,7 +118,7 @@ class Leader(Actor):
 
 async def test_one_candidate_leads_and_another_follows_when_it_dies() -> None:
     Leader.running.clear()
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         for name in ("one", "two"):
             spec = child(Leader, name)
             await s.system.spawn(child(Election, s.client, "kube-system", "lock", name, spec), name=name)

@@ -22,7 +22,7 @@ from orchestrator.client.protocol import Identity, Want
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import Changes
 from orchestrator.store.store import Store
-from tests.controllers.stage import deployment
+from tests.controllers.harness import deployment
 
 SERVERS = pytest.mark.parametrize("server", ["fake", "real"])
 

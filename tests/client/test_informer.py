@@ -13,7 +13,7 @@ from orchestrator.client.messages import Enqueue
 from orchestrator.client.reflector import SILENCE_SECONDS
 from orchestrator.client.view import View
 from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, Value
-from tests.controllers.stage import Stage, stage
+from tests.controllers.harness import ControllerHarness
 
 
 class Listener(Actor):
@@ -37,7 +37,7 @@ def config(name: str, **data: str) -> Object:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "default"}, "data": data}
 
 
-async def listen(s: Stage) -> Listener:
+async def listen(s: ControllerHarness) -> Listener:
     listener = Listener()
     ref = await s.system.spawn(lambda: listener, name="listener")
     await s.informers.subscribe(CONFIGMAPS, ref, own)
@@ -47,7 +47,7 @@ async def listen(s: Stage) -> Listener:
 
 
 async def test_a_cache_has_existing_objects_and_follows_changes() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.client.create(CONFIGMAPS, config("one"))
         cache = await s.informers.synced(CONFIGMAPS)
         assert cache.get("default", "one") is not None
@@ -58,7 +58,7 @@ async def test_a_cache_has_existing_objects_and_follows_changes() -> None:
 
 
 async def test_a_subscriber_is_notified_of_each_change_with_its_revision() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.client.create(CONFIGMAPS, config("one"))
         listener = await listen(s)
         made = await s.client.create(CONFIGMAPS, config("two"))
@@ -68,31 +68,31 @@ async def test_a_subscriber_is_notified_of_each_change_with_its_revision() -> No
 
 
 async def test_all_users_of_a_kind_share_one_informer() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         first = await s.informers.synced(CONFIGMAPS)
         assert await s.informers.cache(CONFIGMAPS) is first
-        assert s.api.requests["list configmaps"] == 1
+        assert s.fake_api.requests["list configmaps"] == 1
 
 
 async def test_an_ended_watch_resumes_without_a_list() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         listener = await listen(s)
-        s.api.end_watches(Refusal.SLOW)
+        s.fake_api.end_watches(Refusal.SLOW)
         await s.client.create(CONFIGMAPS, config("meanwhile"))
         await s.settle(1.0)
         assert listener.keys == ["default/meanwhile"]
-        assert s.api.requests["list configmaps"] == 1
+        assert s.fake_api.requests["list configmaps"] == 1
 
 
 async def test_changes_that_the_server_no_longer_has_are_found_by_a_list() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         listener = await listen(s)
         await s.client.create(CONFIGMAPS, config("kept"))
         await s.client.create(CONFIGMAPS, config("lost"))
         await s.settle(0.1)
-        s.api.end_watches(Refusal.STOPPED)
+        s.fake_api.end_watches(Refusal.STOPPED)
         await s.client.delete(CONFIGMAPS, "lost", "default")
-        s.api.forget_history()
+        s.fake_api.forget_history()
         await s.settle(2.0)
         cache = await s.informers.synced(CONFIGMAPS)
         assert [view.name for view in cache.list()] == ["kept"]
@@ -100,7 +100,7 @@ async def test_changes_that_the_server_no_longer_has_are_found_by_a_list() -> No
 
 
 async def test_a_restarted_informer_reports_the_changes_since_its_death() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         listener = await listen(s)
         s.system.kill("informer-configmaps")
         await s.client.create(CONFIGMAPS, config("meanwhile"))
@@ -109,7 +109,7 @@ async def test_a_restarted_informer_reports_the_changes_since_its_death() -> Non
 
 
 async def test_a_cache_follows_a_restarted_server() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         cache = await s.informers.synced(CONFIGMAPS)
         s.system.kill("api")
         await s.settle(100.0)
@@ -119,18 +119,18 @@ async def test_a_cache_follows_a_restarted_server() -> None:
 
 
 async def test_progress_updates_the_revision_of_a_kind_without_changes() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         from orchestrator.client.kinds import SECRETS
 
         cache = await s.informers.synced(CONFIGMAPS)
         await s.client.create(SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}}, "default")
         await s.settle(15.0)
-        assert cache.revision == s.api.revision
+        assert cache.revision == s.fake_api.revision
 
 
 @pytest.mark.parametrize("hastened", [False, True], ids=["left alone", "asked for progress each second"])
 async def test_a_silent_watch_is_opened_again(hastened: bool) -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         cache = await s.informers.synced(CONFIGMAPS)
         await s.settle(0.1)
         s.system.ref("api").tell_nowait(Unwatch(1))  # As on a dead connection.
@@ -145,7 +145,7 @@ async def test_a_silent_watch_is_opened_again(hastened: bool) -> None:
 
 @pytest.mark.parametrize("moment", [1.0, 38.2, 47.7])
 async def test_the_first_check_after_the_timeout_detects_silence_whenever_it_began(moment: float) -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.settle(moment)
         cache = await s.informers.synced(CONFIGMAPS)
         await s.settle(0.1)
@@ -157,7 +157,7 @@ async def test_the_first_check_after_the_timeout_detects_silence_whenever_it_beg
 
 
 async def test_a_restarted_informer_ignores_frames_of_the_previous_watch() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.client.create(CONFIGMAPS, config("gone"))
         cache = await s.informers.synced(CONFIGMAPS)
         old = cache.list()[0]

@@ -18,7 +18,7 @@ from orchestrator.client.protocol import Request, Response
 from orchestrator.client.reflector import CREDIT_FRAMES, SILENCE_SECONDS, Query, Reflector
 from orchestrator.client.transport import Subscription, Transport
 from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, Value
-from tests.controllers.stage import Stage, stage
+from tests.controllers.harness import ControllerHarness
 
 
 class Line:
@@ -94,8 +94,8 @@ class Names(Reflector):
 
 
 @asynccontextmanager
-async def following() -> AsyncIterator[tuple[Stage, Names, Line]]:
-    async with stage() as s:
+async def following() -> AsyncIterator[tuple[ControllerHarness, Names, Line]]:
+    async with ControllerHarness.start() as s:
         await s.client.create(CONFIGMAPS, config("first"))
         line = Line(s.client.transport, s.system.clock)
         names = Names(Client(line))
@@ -122,7 +122,7 @@ async def test_a_watch_resumes_without_loss_or_duplicates(end: str) -> None:
         await s.client.create(CONFIGMAPS, config("before"))
         await s.settle(0.1)
         if end == "the watch ended":
-            s.api.end_watches(Refusal.STOPPED)
+            s.fake_api.end_watches(Refusal.STOPPED)
         else:
             s.system.kill("api")
         await s.client.create(CONFIGMAPS, config("meanwhile"))
@@ -135,9 +135,9 @@ async def test_a_watch_resumes_without_loss_or_duplicates(end: str) -> None:
 @pytest.mark.parametrize("reason", [Refusal.STOPPED, Refusal.COMPACTED])
 async def test_an_expired_revision_leads_to_a_new_list(reason: Refusal) -> None:
     async with following() as (s, names, _):
-        s.api.end_watches(reason)
+        s.fake_api.end_watches(reason)
         await s.client.create(CONFIGMAPS, config("second"))
-        s.api.forget_history()
+        s.fake_api.forget_history()
         await s.settle(2.0)
         await s.client.create(CONFIGMAPS, config("third"))
         await s.settle(0.1)
@@ -166,7 +166,7 @@ async def test_progress_without_changes_keeps_a_watch_open() -> None:
 async def test_attempts_back_off_up_to_a_bound_and_begin_anew_after_a_success() -> None:
     async with following() as (s, names, line):
         line.down = True
-        s.api.end_watches(Refusal.STOPPED)
+        s.fake_api.end_watches(Refusal.STOPPED)
         await s.settle(10.0)
         failed = line.attempts[1:]
         waits = [later - earlier for earlier, later in pairwise(failed)]
@@ -175,7 +175,7 @@ async def test_attempts_back_off_up_to_a_bound_and_begin_anew_after_a_success() 
         assert all(bound / 2 <= wait <= bound for wait, bound in zip(waits, bounds, strict=True))
         line.down = False
         await s.settle(1.0)
-        s.api.end_watches(Refusal.STOPPED)
+        s.fake_api.end_watches(Refusal.STOPPED)
         await s.client.create(CONFIGMAPS, config("second"))
         await s.settle(0.06)
         assert names.changes == ["second"]

@@ -3,11 +3,10 @@ worker is killed."""
 
 from __future__ import annotations
 
-import asyncio
 import os
 import signal
 import subprocess
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
@@ -20,6 +19,7 @@ from orchestrator.daemon.config import ClusterConfig, document, settings
 from orchestrator.daemon.errors import ConfigError
 from orchestrator.embedding import Cluster
 from tests.cluster.objects import walk
+from tests.polling import wait_until
 
 TOUCHED = ("deployment-controller", "replicaset-controller", "endpointslice-controller", "garbage-collector-controller")
 """Controllers that every rollout needs."""
@@ -86,7 +86,7 @@ async def roll_out(cluster: Cluster) -> None:
     async def gone() -> bool:
         return not await cluster.list("pods", app="web")
 
-    await until(gone)
+    await wait_until(gone, timeout_seconds=30, interval_seconds=0.05)
 
 
 async def ready_addresses(cluster: Cluster, count: int) -> None:
@@ -94,13 +94,7 @@ async def ready_addresses(cluster: Cluster, count: int) -> None:
         slices = await cluster.list("endpointslices", selector="kubernetes.io/service-name=web")
         return sum(len(one["addresses"]) for found in slices for one in found.get("endpoints") or ()) == count
 
-    await until(ready)
-
-
-async def until(true: Callable[[], Awaitable[bool]], seconds: float = 30.0) -> None:
-    async with asyncio.timeout(seconds):
-        while not await true():  # noqa: ASYNC110 (other processes set no event)
-            await asyncio.sleep(0.05)
+    await wait_until(ready, timeout_seconds=30, interval_seconds=0.05)
 
 
 def processes() -> list[int]:
@@ -146,7 +140,7 @@ async def test_a_worker_that_is_killed_in_the_middle_of_a_rollout_is_made_up_for
         for number in range(3):
             image = f"web:{number}"
             await cluster.apply(web(image, PODS_OF_A_LONG_ROLLOUT))
-            await until(partial(begun, cluster, image))
+            await wait_until(partial(begun, cluster, image), timeout_seconds=30, interval_seconds=0.05)
             [pid] = processes()
             os.kill(pid, signal.SIGKILL)
             found = await cluster.find("deployment/web")

@@ -8,7 +8,7 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import NODES, SERVICES
 from orchestrator.client.protocol import Identity
 from orchestrator.composition.removals import noted, record
-from tests.controllers.served import served
+from tests.controllers.control_plane import start_control_plane
 
 
 def test_the_record_keeps_the_time_of_a_removal_when_the_node_returns() -> None:
@@ -23,7 +23,7 @@ def test_the_record_keeps_the_time_of_a_removal_when_the_node_returns() -> None:
 
 
 async def test_a_removed_node_is_refused_everything_until_it_has_a_new_certificate() -> None:
-    async with served() as s:
+    async with start_control_plane() as s:
         now = s.system.clock.time()
         old, new = (
             s.client_of(Identity("system:node:a", ("system:nodes", "system:authenticated"), remote=True, since=since))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.api.apiregistration import local_service
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS
-from tests.controllers.served import Served, served
+from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 CONTROLLERS = ("apiservice-registration", "customresourcedefinition")
 METRICS = "v1beta1.metrics.k8s.io"
@@ -18,12 +18,12 @@ def definition() -> Object:
     return {"metadata": {"name": "mugs.example.com"}, "spec": spec}
 
 
-async def services(s: Served) -> dict[str, Object]:
+async def services(s: ControlPlaneHarness) -> dict[str, Object]:
     return {one["metadata"]["name"]: one for one in (await s.client.list(APISERVICES)).objects()}
 
 
 async def test_built_in_groups_are_available_from_the_start() -> None:
-    async with served() as s:
+    async with start_control_plane() as s:
         found = await services(s)
         assert {"v1.", "v1.apps", "v2.autoscaling", "v1.networking.k8s.io"} <= found.keys()
         assert found["v1.apps"]["spec"] == {
@@ -39,7 +39,7 @@ async def test_built_in_groups_are_available_from_the_start() -> None:
 
 
 async def test_a_deleted_one_comes_back() -> None:
-    async with served(*CONTROLLERS) as s:
+    async with start_control_plane(*CONTROLLERS) as s:
         await s.settle()
         await s.client.delete(APISERVICES, "v1.apps")
         await s.settle()
@@ -47,7 +47,7 @@ async def test_a_deleted_one_comes_back() -> None:
 
 
 async def test_that_of_a_custom_kind_comes_and_goes_with_its_definition() -> None:
-    async with served(*CONTROLLERS) as s:
+    async with start_control_plane(*CONTROLLERS) as s:
         await s.client.create(CUSTOMRESOURCEDEFINITIONS, definition())
         await s.settle()
         assert (await services(s))["v1.example.com"]["spec"]["versionPriority"] == 100
@@ -57,7 +57,7 @@ async def test_that_of_a_custom_kind_comes_and_goes_with_its_definition() -> Non
 
 
 async def test_one_that_a_user_made_stays() -> None:
-    async with served(*CONTROLLERS) as s:
+    async with start_control_plane(*CONTROLLERS) as s:
         spec = {"group": "mine", "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 100}
         service = {"name": "server", "namespace": "default"}
         await s.client.create(APISERVICES, {"metadata": {"name": "v1.mine"}, "spec": {**spec, "service": service}})
@@ -67,7 +67,7 @@ async def test_one_that_a_user_made_stays() -> None:
 
 
 async def test_the_entry_for_metrics_of_an_earlier_release_is_deleted() -> None:
-    async with served(*CONTROLLERS) as s:
+    async with start_control_plane(*CONTROLLERS) as s:
         await s.client.create(APISERVICES, local_service("metrics.k8s.io", "v1beta1"))
         await s.settle()
         assert METRICS not in await services(s)
@@ -76,7 +76,7 @@ async def test_the_entry_for_metrics_of_an_earlier_release_is_deleted() -> None:
 async def test_that_of_a_metrics_server_stays_until_it_is_uninstalled_and_does_not_come_back() -> None:
     applied_over_the_old_entry = local_service("metrics.k8s.io", "v1beta1")
     applied_over_the_old_entry["spec"]["service"] = {"name": "metrics-server", "namespace": "kube-system"}
-    async with served(*CONTROLLERS) as s:
+    async with start_control_plane(*CONTROLLERS) as s:
         await s.client.create(APISERVICES, applied_over_the_old_entry)
         await s.settle()
         assert METRICS in await services(s)

@@ -17,16 +17,16 @@ from orchestrator.client.kinds import (
 )
 from orchestrator.controllers.volumes.attachment import OUT_OF_SERVICE, UNMOUNT_SECONDS, VolumeAttachments
 from orchestrator.kubelet.csi.wanted import attachment_name
-from tests.controllers.stage import Stage, bare_pod, stage
+from tests.controllers.harness import ControllerHarness, bare_pod
 from tests.controllers.test_volumes import claim, node
 
 DRIVER = "disks.example.com"
 IN_USE = f"kubernetes.io/csi/{DRIVER}^disk-1"
 
 
-async def prepare(s: Stage, *, mode: str = "ReadWriteOnce", required: bool = True) -> None:
+async def prepare(s: ControllerHarness, *, mode: str = "ReadWriteOnce", required: bool = True) -> None:
     """Two nodes, a driver and a bound claim."""
-    await s.play(VolumeAttachments)
+    await s.start_controller(VolumeAttachments)
     for name in ("n1", "n2"):
         await s.client.create(NODES, node(name))
     driver = {"apiVersion": "storage.k8s.io/v1", "kind": "CSIDriver", "metadata": {"name": DRIVER}}
@@ -39,24 +39,24 @@ async def prepare(s: Stage, *, mode: str = "ReadWriteOnce", required: bool = Tru
     await s.settle()
 
 
-async def use(s: Stage, name: str, node: str) -> Object:
+async def use(s: ControllerHarness, name: str, node: str) -> Object:
     volumes = [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]
     made = await s.client.create(PODS, bare_pod(name, {}, volumes=volumes, nodeName=node))
     await s.settle()
     return made
 
 
-async def attachments(s: Stage) -> list[str]:
+async def attachments(s: ControllerHarness) -> list[str]:
     return sorted(one["spec"]["nodeName"] for one in await s.objects(VOLUMEATTACHMENTS))
 
 
-async def set_node(s: Stage, name: str, **status: Any) -> None:
+async def set_node(s: ControllerHarness, name: str, **status: Any) -> None:
     await s.client.patch(NODES, name, document={"status": status}, subresource="status")
     await s.settle()
 
 
 async def test_a_volume_is_attached_to_the_node_of_its_pod() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await prepare(s)
         assert await attachments(s) == []
         await use(s, "a", "n1")
@@ -66,14 +66,14 @@ async def test_a_volume_is_attached_to_the_node_of_its_pod() -> None:
 
 
 async def test_a_driver_that_does_not_attach_gets_no_attachment() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await prepare(s, required=False)
         await use(s, "a", "n1")
         assert await attachments(s) == []
 
 
 async def test_a_volume_of_one_node_waits_until_the_other_has_unmounted_it() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await prepare(s)
         await use(s, "a", "n1")
         await set_node(s, "n1", volumesInUse=[IN_USE])
@@ -89,7 +89,7 @@ async def test_a_volume_of_one_node_waits_until_the_other_has_unmounted_it() -> 
 
 
 async def test_a_shared_volume_is_attached_to_all_nodes_of_its_pods() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await prepare(s, mode="ReadWriteMany")
         await use(s, "a", "n1")
         await use(s, "b", "n2")
@@ -97,7 +97,7 @@ async def test_a_shared_volume_is_attached_to_all_nodes_of_its_pods() -> None:
 
 
 async def test_a_finished_pod_does_not_use_its_volume() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await prepare(s)
         made = await use(s, "a", "n1")
         await s.client.update_status(PODS, {**made, "status": {"phase": "Succeeded"}})
@@ -106,7 +106,7 @@ async def test_a_finished_pod_does_not_use_its_volume() -> None:
 
 
 async def test_a_volume_is_detached_from_a_node_that_is_lost_for_long() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await prepare(s)
         await use(s, "a", "n1")
         moment = rfc3339(s.system.clock.time())
@@ -120,7 +120,7 @@ async def test_a_volume_is_detached_from_a_node_that_is_lost_for_long() -> None:
 
 
 async def test_a_volume_is_detached_at_once_from_a_node_that_is_out_of_service() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await prepare(s)
         await use(s, "a", "n1")
         await set_node(s, "n1", volumesInUse=[IN_USE])
@@ -133,7 +133,7 @@ async def test_a_volume_is_detached_at_once_from_a_node_that_is_out_of_service()
 
 
 async def test_an_attachment_of_somebody_else_stays_without_its_volume() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await prepare(s)
         await use(s, "a", "n1")
         spec = {"attacher": DRIVER, "nodeName": "n2", "source": {"persistentVolumeName": "unknown"}}

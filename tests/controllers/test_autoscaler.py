@@ -4,25 +4,19 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from functools import partial
 from typing import Any
 
 import pytest
 
-from actors import Ref, System, child
+from actors import System, child
 from orchestrator.api.usage import Amount, Measured, Usage
 from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.apimachinery.selectors import parse_labels
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.server import ApiServer
 from orchestrator.apiserver.special.scale import scale_of
 from orchestrator.client.cache import MutableCache
 from orchestrator.client.client import Client
-from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import DEPLOYMENTS, HORIZONTALPODAUTOSCALERS, PODS, SERVICEACCOUNTS
-from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.client.protocol import Identity
 from orchestrator.client.view import Parts, View
 from orchestrator.controllers.machinery.outcome import Outcome
 from orchestrator.controllers.registry import CONTROLLERS
@@ -30,9 +24,8 @@ from orchestrator.controllers.workloads.autoscaler import STEADY_ROUND, Autoscal
 from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, Tolerances, propose
 from orchestrator.controllers.workloads.autoscaler_pace import History, Moment, limited, stabilized
 from orchestrator.controllers.workloads.autoscaler_target import PodsByLabel, Target, target_of, target_of_view
-from orchestrator.store.memory_log import MemoryLog
-from orchestrator.store.store import Store
-from tests.controllers.stage import deployment
+from tests.apiserver.harness import ApiServerHarness
+from tests.controllers.harness import deployment
 
 NOW = 1_000_000.0
 MILLI = 1_000_000
@@ -268,20 +261,13 @@ class Load:
 
 
 @asynccontextmanager
-async def play(
+async def start_autoscaler(
     metrics: list[Object], controller: type[Autoscalers] = Autoscalers, **options: Any
 ) -> AsyncIterator[tuple[System, Client, Load]]:
     """A Deployment with two ready pods, and an autoscaler with its own identity in front of the real API server."""
     identity = next(entry.identity for entry in CONTROLLERS if entry.controller is Autoscalers)
-    async with System(seed=1) as system:
-        store = await system.spawn(Store, MemoryLog(), name="store")
-        api = await system.spawn(partial(ApiServer, store, ServerConfig()), name="api")
-        client = Client(MailboxTransport(api, Identity("admin", ("system:masters",))))
-        own = Client(MailboxTransport(api, identity))
-
-        async def spawn(factory: Callable[[], Any], name: str) -> Ref[Any]:
-            return await system.spawn(child(factory), name=name)
-
+    async with ApiServerHarness.start() as harness:
+        system, client, own = harness.system, harness.client, harness.client_of(identity)
         await client.create(DEPLOYMENTS, deployment(replicas=2))
         await client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}}, "default")
         for name in ("one", "two"):
@@ -291,7 +277,7 @@ async def play(
             await client.patch(PODS, name, "default", {"status": status}, subresource="status")
         await client.create(HORIZONTALPODAUTOSCALERS, autoscaler(metrics))
         load = Load(client, system.clock.time)
-        informers = Informers(client, spawn)
+        informers = harness.create_informers()
         await system.spawn(
             child(lambda: controller(own, informers, measure=load.measure, **options)), name="autoscaler"
         )
@@ -327,7 +313,7 @@ async def replicas(client: Client) -> int:
 
 
 async def test_a_busy_deployment_is_scaled_up_with_an_event() -> None:
-    async with play([HALF]) as (system, client, load):
+    async with start_autoscaler([HALF]) as (system, client, load):
         load.milli = 100
         await system.clock.sleep(20.0)
         assert await replicas(client) == 4
@@ -339,7 +325,7 @@ async def test_a_busy_deployment_is_scaled_up_with_an_event() -> None:
 
 
 async def test_an_idle_deployment_is_scaled_down_after_five_minutes() -> None:
-    async with play([HALF]) as (system, client, load):
+    async with start_autoscaler([HALF]) as (system, client, load):
         load.milli = 1
         await system.clock.sleep(200.0)
         assert await replicas(client) == 2
@@ -348,14 +334,14 @@ async def test_an_idle_deployment_is_scaled_down_after_five_minutes() -> None:
 
 
 async def test_an_autoscaler_at_rest_follows_each_change_at_once() -> None:
-    async with play([HALF]) as (system, client, load):
+    async with start_autoscaler([HALF]) as (system, client, load):
         load.milli = 50
         await system.clock.sleep(1200.0)
         assert await replicas(client) == 2
         load.milli = 100
         await system.clock.sleep(20.0)
         assert await replicas(client) == 4
-    async with play([HALF]) as (system, client, load):
+    async with start_autoscaler([HALF]) as (system, client, load):
         load.milli = 50
         await system.clock.sleep(1200.0)
         change = {"spec": {"minReplicas": 3}}
@@ -365,7 +351,7 @@ async def test_an_autoscaler_at_rest_follows_each_change_at_once() -> None:
 
 
 async def test_an_autoscaler_at_rest_counts_a_new_pod_and_a_scale_by_hand() -> None:
-    async with play([HALF]) as (system, client, load):
+    async with start_autoscaler([HALF]) as (system, client, load):
         load.milli = 50
         await system.clock.sleep(1200.0)
         await client.patch(DEPLOYMENTS, "web", "default", {"spec": {"replicas": 12}})
@@ -382,7 +368,7 @@ async def test_autoscalers_at_rest_are_compared_together_and_not_evaluated() -> 
             return await super().reconcile(key)
 
     # The second one asks for more than its maximum all the time.
-    async with play([HALF], Watched) as (system, client, load):
+    async with start_autoscaler([HALF], Watched) as (system, client, load):
         load.milli = 50
         full = autoscaler([cpu({"type": "Utilization", "averageUtilization": 10})])
         full["metadata"]["name"], full["spec"]["maxReplicas"] = "full", 2
@@ -401,7 +387,7 @@ async def test_autoscalers_at_rest_are_compared_together_and_not_evaluated() -> 
 
 
 async def test_a_missing_target_is_reported() -> None:
-    async with play([HALF]) as (system, client, _):
+    async with start_autoscaler([HALF]) as (system, client, _):
         await client.delete(DEPLOYMENTS, "web", "default")
         await system.clock.sleep(20.0)
         status = (await client.get(HORIZONTALPODAUTOSCALERS, "web", "default"))["status"]

@@ -17,7 +17,7 @@ from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, P
 from orchestrator.controllers.workloads.autoscaler_pace import History
 from orchestrator.controllers.workloads.autoscaler_sources import propose, read
 from orchestrator.controllers.workloads.autoscaler_target import Target
-from tests.controllers.test_autoscaler import HALF, NOW, play, pod, replicas, three
+from tests.controllers.test_autoscaler import HALF, NOW, pod, replicas, start_autoscaler, three
 
 
 def external(target: Object, **more: Any) -> Object:
@@ -125,7 +125,7 @@ async def test_only_a_target_that_an_autoscaler_emptied_is_scaled_up_from_zero()
 
 async def test_a_deployment_follows_its_queue_to_zero_and_back() -> None:
     adapter = Adapter(a="0")
-    async with play([HALF], read_metrics=adapter) as (system, client, _):
+    async with start_autoscaler([HALF], read_metrics=adapter) as (system, client, _):
         metric = external({"type": "AverageValue", "averageValue": "5"})
         rules = {"scaleDown": {"stabilizationWindowSeconds": 0}}
         spec = {"minReplicas": 0, "metrics": [metric], "behavior": rules}

@@ -9,7 +9,7 @@ from orchestrator.controllers.accounts.resource_quota import ResourceQuotas
 from orchestrator.controllers.jobs.ttl_after_finished import FinishedJobs
 from orchestrator.controllers.workloads.disruption import Disruption
 from orchestrator.controllers.workloads.replicaset import ReplicaSets
-from tests.controllers.stage import Stage, bare_pod, replicaset, stage
+from tests.controllers.harness import ControllerHarness, bare_pod, replicaset
 
 
 def budget(**spec: object) -> Object:
@@ -21,22 +21,22 @@ def budget(**spec: object) -> Object:
     }
 
 
-async def replicas(s: Stage, count: int) -> None:
-    await s.play(ReplicaSets)
+async def replicas(s: ControllerHarness, count: int) -> None:
+    await s.start_controller(ReplicaSets)
     await s.client.create(REPLICASETS, replicaset(replicas=count))
     await s.settle()
     await s.make_ready()
     await s.settle()
 
 
-async def status(s: Stage) -> Object:
+async def status(s: ControllerHarness) -> Object:
     found: Object = (await s.client.get(PODDISRUPTIONBUDGETS, "web", "default"))["status"]
     return found
 
 
 async def test_a_budget_allows_evictions_down_to_min_available() -> None:
-    async with stage() as s:
-        await s.play(Disruption)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Disruption)
         await replicas(s, 3)
         await s.client.create(PODDISRUPTIONBUDGETS, budget(minAvailable=2))
         await s.settle()
@@ -46,8 +46,8 @@ async def test_a_budget_allows_evictions_down_to_min_available() -> None:
 
 
 async def test_a_percentage_refers_to_the_size_of_the_workloads() -> None:
-    async with stage() as s:
-        await s.play(Disruption)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Disruption)
         await replicas(s, 4)
         await s.client.create(PODDISRUPTIONBUDGETS, budget(maxUnavailable="50%"))
         await s.settle()
@@ -56,8 +56,8 @@ async def test_a_percentage_refers_to_the_size_of_the_workloads() -> None:
 
 
 async def test_a_percentage_of_pods_without_a_workload_fails() -> None:
-    async with stage() as s:
-        await s.play(Disruption)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Disruption)
         await s.client.create(PODS, bare_pod("alone", {"app": "web"}))
         await s.client.create(PODDISRUPTIONBUDGETS, budget(maxUnavailable=1))
         await s.settle()
@@ -67,8 +67,8 @@ async def test_a_percentage_of_pods_without_a_workload_fails() -> None:
 
 
 async def test_an_evicted_pod_counts_as_unhealthy_for_two_minutes() -> None:
-    async with stage() as s:
-        await s.play(Disruption)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Disruption)
         await replicas(s, 3)
         await s.client.create(PODDISRUPTIONBUDGETS, budget(minAvailable=2))
         await s.settle()
@@ -83,8 +83,8 @@ async def test_an_evicted_pod_counts_as_unhealthy_for_two_minutes() -> None:
 
 
 async def test_a_quota_counts_created_and_deleted_objects() -> None:
-    async with stage() as s:
-        await s.play(ResourceQuotas)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(ResourceQuotas)
         limits = {"resources": {"requests": {"cpu": "500m", "memory": "64Mi"}}}
         for name in ("one", "two"):
             await s.client.create(PODS, bare_pod(name, {}, containers=[{"name": "c", **limits}]))
@@ -107,8 +107,8 @@ async def test_a_quota_counts_created_and_deleted_objects() -> None:
 
 
 async def test_usage_charged_by_admission_is_kept_until_the_object_can_exist() -> None:
-    async with stage() as s:
-        await s.play(ResourceQuotas)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(ResourceQuotas)
         quota = {
             "apiVersion": "v1",
             "kind": "ResourceQuota",
@@ -129,8 +129,8 @@ async def test_usage_charged_by_admission_is_kept_until_the_object_can_exist() -
 
 
 async def test_a_finished_job_is_deleted_after_its_ttl() -> None:
-    async with stage() as s:
-        await s.play(FinishedJobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(FinishedJobs)
         job = {
             "apiVersion": "batch/v1",
             "kind": "Job",

@@ -20,7 +20,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, Kind
 from orchestrator.client.protocol import Identity
 from orchestrator.client.requests import update
-from tests.controllers.served import Served, served
+from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 CLIENT = "kubernetes.io/kube-apiserver-client"
 KUBELET = "kubernetes.io/kube-apiserver-client-kubelet"
@@ -62,7 +62,7 @@ async def decide(client: Client, kind: str = "Approved") -> Object:
     return made
 
 
-async def status(s: Served) -> Object:
+async def status(s: ControlPlaneHarness) -> Object:
     found: Object = (await s.client.get(CERTIFICATESIGNINGREQUESTS, "r")).get("status", {})
     return found
 
@@ -73,7 +73,7 @@ def failure(state: Object) -> str:
 
 async def test_an_approved_request_of_a_user_is_signed() -> None:
     ca = authority()
-    async with served("certificate-signing", sign=partial(sign_spec, ca)) as s:
+    async with start_control_plane("certificate-signing", sign=partial(sign_spec, ca)) as s:
         await s.client.create(CERTIFICATESIGNINGREQUESTS, request(expirationSeconds=3600))
         await s.settle()
         assert "certificate" not in await status(s), "nobody has approved it"
@@ -110,7 +110,7 @@ async def test_an_approved_request_of_a_user_is_signed() -> None:
     ],
 )
 async def test_each_signer_has_its_rules(made: Object, why: str) -> None:
-    async with served("certificate-signing", sign=partial(sign_spec, authority())) as s:
+    async with start_control_plane("certificate-signing", sign=partial(sign_spec, authority())) as s:
         await s.client.create(CERTIFICATESIGNINGREQUESTS, made)
         await decide(s.client)
         await s.settle()
@@ -120,7 +120,7 @@ async def test_each_signer_has_its_rules(made: Object, why: str) -> None:
 
 @pytest.mark.parametrize(("kind", "signer"), [("Denied", CLIENT), ("Approved", "example.com/mine")])
 async def test_other_requests_are_left_alone(kind: str, signer: str) -> None:
-    async with served("certificate-signing", sign=partial(sign_spec, authority())) as s:
+    async with start_control_plane("certificate-signing", sign=partial(sign_spec, authority())) as s:
         await s.client.create(CERTIFICATESIGNINGREQUESTS, request(signerName=signer))
         await decide(s.client, kind)
         await s.settle()
@@ -130,7 +130,7 @@ async def test_other_requests_are_left_alone(kind: str, signer: str) -> None:
 
 
 async def test_a_request_is_deleted_an_hour_after_it_was_signed() -> None:
-    async with served("certificate-signing", sign=partial(sign_spec, authority())) as s:
+    async with start_control_plane("certificate-signing", sign=partial(sign_spec, authority())) as s:
         await s.client.create(CERTIFICATESIGNINGREQUESTS, request())
         await decide(s.client)
         await s.settle(3500)
@@ -140,14 +140,14 @@ async def test_a_request_is_deleted_an_hour_after_it_was_signed() -> None:
 
 
 async def test_a_request_records_who_made_it() -> None:
-    async with served() as s:
+    async with start_control_plane() as s:
         jane = s.client_of(Identity("jane", ("system:masters", "dev")))
         spec = (await jane.create(CERTIFICATESIGNINGREQUESTS, request(username="root", groups=["other"])))["spec"]
         assert (spec["username"], spec["groups"]) == ("jane", ["system:masters", "dev"])
 
 
 async def test_a_decision_changes_nothing_else_and_is_final() -> None:
-    async with served() as s:
+    async with start_control_plane() as s:
         await s.client.create(CERTIFICATESIGNINGREQUESTS, request())
         approved = await decide(s.client)
         (condition,) = approved["status"]["conditions"]
@@ -157,7 +157,7 @@ async def test_a_decision_changes_nothing_else_and_is_final() -> None:
 
 
 async def test_a_decision_needs_the_permission_for_the_signer() -> None:
-    async with served() as s:
+    async with start_control_plane() as s:
         await s.client.create(CERTIFICATESIGNINGREQUESTS, request())
         rules = [{"apiGroups": ["certificates.k8s.io"], "resources": ["*"], "verbs": ["get", "update"]}]
         role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "judge"}
@@ -175,7 +175,7 @@ async def test_a_decision_needs_the_permission_for_the_signer() -> None:
 
 
 async def test_a_request_is_read_before_it_is_stored() -> None:
-    async with served() as s:
+    async with start_control_plane() as s:
         with pytest.raises(StatusError, match="PEM block type must be CERTIFICATE REQUEST"):
             await s.client.create(CERTIFICATESIGNINGREQUESTS, request(request=base64.b64encode(b"x").decode()))
         with pytest.raises(StatusError, match="signer with system:masters group is not allowed"):
@@ -193,7 +193,9 @@ async def test_a_request_is_read_before_it_is_stored() -> None:
 )
 async def test_requests_of_kubelets_are_approved_by_permission(user: str, granted: str, approved: bool) -> None:
     wanted = request("system:node:n", "system:nodes", signerName=KUBELET, usages=KUBELET_USAGES)
-    async with served("certificate-signing", sign=partial(sign_spec, authority()), kubelet_of=kubelet_of) as s:
+    async with start_control_plane(
+        "certificate-signing", sign=partial(sign_spec, authority()), kubelet_of=kubelet_of
+    ) as s:
         group = "certificates.k8s.io"
         rules = [{"apiGroups": [group], "resources": ["certificatesigningrequests"], "verbs": ["create"]}]
         if granted:
@@ -211,7 +213,9 @@ async def test_requests_of_kubelets_are_approved_by_permission(user: str, grante
 
 
 async def test_a_request_of_a_user_is_not_approved() -> None:
-    async with served("certificate-signing", sign=partial(sign_spec, authority()), kubelet_of=kubelet_of) as s:
+    async with start_control_plane(
+        "certificate-signing", sign=partial(sign_spec, authority()), kubelet_of=kubelet_of
+    ) as s:
         await s.client.create(CERTIFICATESIGNINGREQUESTS, request())
         await s.settle()
         assert await status(s) == {}

@@ -13,7 +13,7 @@ from orchestrator.client.view import View
 from orchestrator.controllers import Apply, Controller, Delete, RequeueAt, SetStatus
 from orchestrator.controllers.machinery.actions import Observed
 from orchestrator.controllers.machinery.outcome import DONE, Outcome
-from tests.controllers.stage import stage
+from tests.controllers.harness import ControllerHarness
 
 CERTIFICATES = Kind("example.com", "v1", "certificates", "Certificate")
 
@@ -38,8 +38,8 @@ class Certificates(Controller, kind="certificates.example.com/v1"):
 
 @pytest.mark.slow
 async def test_a_controller_with_only_a_plan_renews_secrets() -> None:
-    async with stage() as s:
-        await s.play(Certificates)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Certificates)
         obj = {"apiVersion": "example.com/v1", "kind": "Certificate", "metadata": {"name": "c", "namespace": "default"}}
         await s.client.create(CERTIFICATES, obj)
         await s.settle()
@@ -71,8 +71,8 @@ async def make(client: Client, name: str) -> None:
 
 async def test_a_failing_object_does_not_affect_others() -> None:
     Counting.seen.clear()
-    async with stage() as s:
-        await s.play(Counting)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Counting)
         for name in ("poison", "good"):
             await make(s.client, name)
         await s.settle(2.0)
@@ -87,8 +87,8 @@ async def test_with_a_pace_a_burst_of_changes_causes_two_reconciles() -> None:
         pace_seconds = 1.0
 
     Counting.seen.clear()
-    async with stage() as s:
-        await s.play(Paced)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Paced)
         await make(s.client, "busy")
         await s.settle(0.1)
         for number in range(50):
@@ -114,12 +114,12 @@ class Steps(Controller, kind=CONFIGMAPS):
 
 async def test_a_plan_sees_the_writes_of_the_previous_plan() -> None:
     Steps.seen.clear()
-    async with stage(lag_seconds=0.1) as s:
+    async with ControllerHarness.start(lag_seconds=0.1) as s:
         await make(s.client, "count")
         owner = (await s.objects(CONFIGMAPS))[0]["metadata"]
         reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "count", "uid": owner["uid"], "controller": True}
         metadata = {"name": "held", "namespace": "default", "ownerReferences": [reference]}
         await s.client.create(SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
-        await s.play(Steps)
+        await s.start_controller(Steps)
         await s.settle(5.0)
         assert Steps.seen[:5] == [(0, 1), (1, 1), (2, 1), (3, 1), (3, 0)]

@@ -7,7 +7,7 @@ from typing import Any
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONTROLLERREVISIONS, DAEMONSETS, NODES, PODS
 from orchestrator.controllers.workloads.daemonset import DaemonSets
-from tests.controllers.stage import Stage, stage, template
+from tests.controllers.harness import ControllerHarness, template
 
 
 def daemonset(image: str = "web:1", pod_spec: Object | None = None, **spec: Any) -> Object:
@@ -35,27 +35,27 @@ def target(pod: Object) -> str:
     return name
 
 
-async def nodes(s: Stage) -> list[str]:
+async def nodes(s: ControllerHarness) -> list[str]:
     return sorted(target(pod) for pod in await s.objects(PODS))
 
 
-async def with_nodes(s: Stage, count: int) -> None:
+async def with_nodes(s: ControllerHarness, count: int) -> None:
     for number in range(count):
         await s.client.create(NODES, node(f"n{number}"))
-    await s.play(DaemonSets)
+    await s.start_controller(DaemonSets)
 
 
-async def images(s: Stage) -> list[str]:
+async def images(s: ControllerHarness) -> list[str]:
     return sorted(pod["spec"]["containers"][0]["image"] for pod in await s.objects(PODS))
 
 
-async def status(s: Stage) -> Object:
+async def status(s: ControllerHarness) -> Object:
     found: Object = (await s.client.get(DAEMONSETS, "web", "default"))["status"]
     return found
 
 
 async def test_every_node_gets_one_pod_and_a_new_node_too() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await with_nodes(s, 2)
         await s.client.create(DAEMONSETS, daemonset())
         await s.settle()
@@ -66,7 +66,7 @@ async def test_every_node_gets_one_pod_and_a_new_node_too() -> None:
 
 
 async def test_the_pod_of_a_removed_node_is_deleted() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await with_nodes(s, 2)
         await s.client.create(DAEMONSETS, daemonset())
         await s.settle()
@@ -76,7 +76,7 @@ async def test_the_pod_of_a_removed_node_is_deleted() -> None:
 
 
 async def test_pods_follow_the_node_selector_as_labels_change() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await with_nodes(s, 2)
         await s.client.create(DAEMONSETS, daemonset(pod_spec={"nodeSelector": {"color": "blue"}}))
         await s.settle()
@@ -90,7 +90,7 @@ async def test_pods_follow_the_node_selector_as_labels_change() -> None:
 
 
 async def test_a_taint_that_is_not_tolerated_keeps_pods_away_but_only_no_execute_removes_them() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await with_nodes(s, 2)
         await s.client.create(DAEMONSETS, daemonset())
         await s.settle()
@@ -103,13 +103,13 @@ async def test_a_taint_that_is_not_tolerated_keeps_pods_away_but_only_no_execute
 
 
 async def test_daemons_run_on_unschedulable_and_unready_nodes() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         taints = [
             {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"},
             {"key": "node.kubernetes.io/not-ready", "effect": "NoExecute"},
         ]
         await s.client.create(NODES, node("n0", taints=taints))
-        await s.play(DaemonSets)
+        await s.start_controller(DaemonSets)
         await s.client.create(DAEMONSETS, daemonset())
         await s.settle()
         (pod,) = await s.objects(PODS)
@@ -117,7 +117,7 @@ async def test_daemons_run_on_unschedulable_and_unready_nodes() -> None:
 
 
 async def test_the_status_counts_nodes_and_their_pods() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await with_nodes(s, 3)
         await s.client.create(DAEMONSETS, daemonset())
         await s.settle()
@@ -136,7 +136,7 @@ async def test_the_status_counts_nodes_and_their_pods() -> None:
 
 
 async def test_a_rolling_update_keeps_all_but_one_available() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await with_nodes(s, 3)
         await s.client.create(DAEMONSETS, daemonset())
         await s.settle()
@@ -152,7 +152,7 @@ async def test_a_rolling_update_keeps_all_but_one_available() -> None:
 
 
 async def test_with_surge_the_old_pod_stays_until_the_new_one_is_ready() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await with_nodes(s, 2)
         strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
         await s.client.create(DAEMONSETS, daemonset(updateStrategy=strategy))
@@ -171,7 +171,7 @@ async def test_with_surge_the_old_pod_stays_until_the_new_one_is_ready() -> None
 
 
 async def test_with_on_delete_an_update_waits_for_manual_deletes() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await with_nodes(s, 1)
         await s.client.create(DAEMONSETS, daemonset(updateStrategy={"type": "OnDelete"}))
         await s.settle()
@@ -186,7 +186,7 @@ async def test_with_on_delete_an_update_waits_for_manual_deletes() -> None:
 
 
 async def test_a_rollback_during_an_update_keeps_pods_of_the_old_revision() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await with_nodes(s, 3)
         await s.client.create(DAEMONSETS, daemonset())
         await s.settle()
@@ -206,7 +206,7 @@ async def test_a_rollback_during_an_update_keeps_pods_of_the_old_revision() -> N
 
 
 async def test_a_failed_pod_is_replaced_at_once_and_later_ones_with_back_off() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await with_nodes(s, 1)
         await s.client.create(DAEMONSETS, daemonset())
         await s.settle()

@@ -7,26 +7,26 @@ from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS
 from orchestrator.controllers.workloads.deployment import Deployments, request_of
 from orchestrator.controllers.workloads.deployment_plan import Change
 from orchestrator.controllers.workloads.replicaset import ReplicaSets
-from tests.controllers.stage import Stage, deployment, replicaset, stage
+from tests.controllers.harness import ControllerHarness, deployment, replicaset
 
 REVISION = "deployment.kubernetes.io/revision"
 
 
-async def begin(s: Stage, obj: Object) -> None:
-    await s.play(ReplicaSets)
-    await s.play(Deployments)
+async def begin(s: ControllerHarness, obj: Object) -> None:
+    await s.start_controller(ReplicaSets)
+    await s.start_controller(Deployments)
     await s.client.create(DEPLOYMENTS, obj)
     await converge(s)
 
 
-async def converge(s: Stage, rounds: int = 12) -> None:
+async def converge(s: ControllerHarness, rounds: int = 12) -> None:
     for _ in range(rounds):
         await s.settle(0.5)
         if not await s.make_ready():
             return
 
 
-async def live(s: Stage) -> Object:
+async def live(s: ControllerHarness) -> Object:
     return await s.client.get(DEPLOYMENTS, "web", "default")
 
 
@@ -34,13 +34,13 @@ def condition(obj: Object, type: str) -> Object:
     return next(held for held in obj["status"]["conditions"] if held["type"] == type)
 
 
-async def set_image(s: Stage, image: str) -> None:
+async def set_image(s: ControllerHarness, image: str) -> None:
     change = {"spec": {"template": {"spec": {"containers": [{"name": "c", "image": image}]}}}}
     await s.client.patch(DEPLOYMENTS, "web", "default", change)
 
 
 async def test_a_deployment_creates_one_replicaset_and_becomes_available() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await begin(s, deployment(replicas=3))
         obj = await live(s)
         (rs,) = await s.objects(REPLICASETS)
@@ -52,7 +52,7 @@ async def test_a_deployment_creates_one_replicaset_and_becomes_available() -> No
 
 
 async def test_a_rolling_update_stays_within_surge_and_unavailable() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
         await begin(s, deployment(replicas=4, strategy=strategy))
         await set_image(s, "web:2")
@@ -70,8 +70,8 @@ async def test_a_rolling_update_stays_within_surge_and_unavailable() -> None:
 
 async def test_a_late_write_does_not_apply_to_a_newer_spec() -> None:
     """The patch requires the generation that was read; otherwise it would revert the scaling in between."""
-    async with stage() as s:
-        await s.play(ReplicaSets)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(ReplicaSets)
         await s.client.create(REPLICASETS, replicaset(replicas=4))
         cache = await s.informers.synced(REPLICASETS)
         await s.settle()
@@ -89,7 +89,7 @@ async def test_a_late_write_does_not_apply_to_a_newer_spec() -> None:
 
 
 async def test_recreate_creates_no_new_pod_before_the_last_old_one_has_ended() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await begin(s, deployment(replicas=2, strategy={"type": "Recreate"}))
         await set_image(s, "web:2")
         for _ in range(30):
@@ -100,7 +100,7 @@ async def test_recreate_creates_no_new_pod_before_the_last_old_one_has_ended() -
 
 
 async def test_a_rollback_uses_the_old_replicaset_with_a_new_revision() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await begin(s, deployment(replicas=2))
         await set_image(s, "web:2")
         await converge(s)
@@ -114,7 +114,7 @@ async def test_a_rollback_uses_the_old_replicaset_with_a_new_revision() -> None:
 
 
 async def test_a_paused_deployment_scales_but_does_not_roll() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await begin(s, deployment(replicas=2))
         await s.client.patch(DEPLOYMENTS, "web", "default", {"spec": {"paused": True}})
         await set_image(s, "web:2")
@@ -129,7 +129,7 @@ async def test_a_paused_deployment_scales_but_does_not_roll() -> None:
 
 
 async def test_a_rollout_without_progress_exceeds_its_deadline() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await begin(s, deployment(replicas=2, progressDeadlineSeconds=30))
         await set_image(s, "web:2")
         await s.settle(40.0)
@@ -137,7 +137,7 @@ async def test_a_rollout_without_progress_exceeds_its_deadline() -> None:
 
 
 async def test_history_beyond_the_limit_is_deleted_oldest_first() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await begin(s, deployment(replicas=1, revisionHistoryLimit=1))
         for number in range(2, 5):
             await set_image(s, f"web:{number}")
@@ -148,7 +148,7 @@ async def test_history_beyond_the_limit_is_deleted_oldest_first() -> None:
 
 
 async def test_scaling_during_a_rollout_is_proportional() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 3, "maxUnavailable": 2}}
         await begin(s, deployment(replicas=10, strategy=strategy))
         await set_image(s, "web:broken")
@@ -165,9 +165,9 @@ async def test_scaling_during_a_rollout_is_proportional() -> None:
 
 
 async def test_a_hash_collision_is_counted_and_leads_to_another_name() -> None:
-    async with stage() as s:
-        await s.play(ReplicaSets)
-        await s.play(Deployments)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(ReplicaSets)
+        await s.start_controller(Deployments)
         paused = deployment(replicas=1, paused=True)
         await s.client.create(DEPLOYMENTS, paused)
         await s.settle()

@@ -6,7 +6,7 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import ENDPOINTS, ENDPOINTSLICES, SERVICES
-from tests.controllers.served import Served, served
+from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 MIRROR = "endpointslice-mirroring"
 PORTS = [{"port": 5432}]
@@ -21,17 +21,17 @@ def endpoints(*addresses: str, labels: dict[str, str] | None = None, **more: Any
     return {"metadata": {"name": "db", "namespace": "default", "labels": labels or {}}, "subsets": [subset]}
 
 
-async def slices(s: Served) -> list[Object]:
+async def slices(s: ControlPlaneHarness) -> list[Object]:
     found = (await s.client.list(ENDPOINTSLICES, "default")).objects()
     return [one for one in found if one["metadata"]["labels"]["kubernetes.io/service-name"] == "db"]
 
 
-async def addresses(s: Served) -> list[list[str]]:
+async def addresses(s: ControlPlaneHarness) -> list[list[str]]:
     return sorted([address for each in one["endpoints"] for address in each["addresses"]] for one in await slices(s))
 
 
 async def test_endpoints_by_hand_appear_in_a_slice() -> None:
-    async with served(MIRROR) as s:
+    async with start_control_plane(MIRROR) as s:
         await s.client.create(SERVICES, service())
         await s.client.create(ENDPOINTS, endpoints("10.11.12.13", labels={"team": "a"}))
         await s.settle()
@@ -47,7 +47,7 @@ async def test_endpoints_by_hand_appear_in_a_slice() -> None:
 
 
 async def test_each_address_family_has_a_slice_and_follows_its_endpoints() -> None:
-    async with served(MIRROR) as s:
+    async with start_control_plane(MIRROR) as s:
         await s.client.create(SERVICES, service())
         await s.client.create(ENDPOINTS, endpoints("10.0.0.1", "2001:db8::1", notReadyAddresses=[{"ip": "10.0.0.2"}]))
         await s.settle()
@@ -63,7 +63,7 @@ async def test_each_address_family_has_a_slice_and_follows_its_endpoints() -> No
 
 
 async def test_only_endpoints_without_another_owner_are_copied() -> None:
-    async with served(MIRROR) as s:
+    async with start_control_plane(MIRROR) as s:
         await s.client.create(ENDPOINTS, endpoints("10.0.0.1"))
         await s.settle()
         assert await addresses(s) == [], "there is no Service yet"
@@ -76,7 +76,7 @@ async def test_only_endpoints_without_another_owner_are_copied() -> None:
 
 
 async def test_a_label_prevents_the_copy() -> None:
-    async with served(MIRROR) as s:
+    async with start_control_plane(MIRROR) as s:
         await s.client.create(SERVICES, service())
         labels = {"endpointslice.kubernetes.io/skip-mirror": "true"}
         await s.client.create(ENDPOINTS, endpoints("10.0.0.1", labels=labels))

@@ -7,7 +7,7 @@ from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apiserver.certs import new_key
 from orchestrator.client.kinds import PODCERTIFICATEREQUESTS, SECRETS
 from tests.apiserver.special.test_pod_certificates import pod_request, stub
-from tests.controllers.served import served
+from tests.controllers.control_plane import start_control_plane
 
 
 def token(name: str, expiration: str) -> Object:
@@ -16,7 +16,7 @@ def token(name: str, expiration: str) -> Object:
 
 
 async def test_expired_bootstrap_tokens_are_deleted() -> None:
-    async with served("token-cleaner") as s:
+    async with start_control_plane("token-cleaner") as s:
         soon = rfc3339(s.system.clock.time() + 60)
         for name, end in (("soon", soon), ("odd", "tomorrow"), ("never", "")):
             await s.client.create(SECRETS, token(name, end), "kube-system")
@@ -30,7 +30,7 @@ async def test_expired_bootstrap_tokens_are_deleted() -> None:
 
 
 async def test_old_requests_of_pods_are_deleted() -> None:
-    async with served("podcertificaterequest-cleaner") as s:
+    async with start_control_plane("podcertificaterequest-cleaner") as s:
         await s.client.create(PODCERTIFICATEREQUESTS, pod_request(stubPKCS10Request=stub(new_key())), "default")
         await s.settle(890)
         assert (await s.client.list(PODCERTIFICATEREQUESTS)).items

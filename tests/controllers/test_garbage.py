@@ -7,10 +7,12 @@ from orchestrator.client.kinds import CONFIGMAPS, EVENTS, PERSISTENTVOLUMES, POD
 from orchestrator.controllers.machinery.garbage import GarbageCollector
 from orchestrator.controllers.workloads.replicaset import ReplicaSets
 from orchestrator.store.protocol import Refusal
-from tests.controllers.stage import Stage, replicaset, stage
+from tests.controllers.harness import ControllerHarness, replicaset
 
 
-async def owned(s: Stage, name: str, *owners: Object, kind: Kind = CONFIGMAPS, block: bool = True) -> Object:
+async def owned(
+    s: ControllerHarness, name: str, *owners: Object, kind: Kind = CONFIGMAPS, block: bool = True
+) -> Object:
     references = [
         {
             "apiVersion": owner["apiVersion"],
@@ -25,14 +27,14 @@ async def owned(s: Stage, name: str, *owners: Object, kind: Kind = CONFIGMAPS, b
     return await s.client.create(kind, {"apiVersion": "v1", "kind": kind.kind, "metadata": metadata})
 
 
-async def names(s: Stage, kind: Kind = CONFIGMAPS) -> list[str]:
+async def names(s: ControllerHarness, kind: Kind = CONFIGMAPS) -> list[str]:
     return sorted(held["metadata"]["name"] for held in await s.objects(kind))
 
 
 async def test_dependents_are_deleted_after_their_owner() -> None:
-    async with stage() as s:
-        await s.play(GarbageCollector)
-        await s.play(ReplicaSets)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(GarbageCollector)
+        await s.start_controller(ReplicaSets)
         await s.client.create(REPLICASETS, replicaset(replicas=100))
         await s.settle()
         assert len(await s.objects(PODS)) == 100
@@ -42,8 +44,8 @@ async def test_dependents_are_deleted_after_their_owner() -> None:
 
 
 async def test_foreground_deletion_waits_for_blocking_dependents() -> None:
-    async with stage() as s:
-        await s.play(GarbageCollector)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(GarbageCollector)
         owner = await owned(s, "owner")
         child = await owned(s, "child", owner)
         await s.client.patch(CONFIGMAPS, "child", "default", {"metadata": {"finalizers": ["example.com/hold"]}})
@@ -59,8 +61,8 @@ async def test_foreground_deletion_waits_for_blocking_dependents() -> None:
 
 
 async def test_orphaned_dependents_stay_without_the_owner_reference() -> None:
-    async with stage() as s:
-        await s.play(GarbageCollector)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(GarbageCollector)
         owner = await owned(s, "owner")
         await owned(s, "child", owner)
         await s.settle()
@@ -71,8 +73,8 @@ async def test_orphaned_dependents_stay_without_the_owner_reference() -> None:
 
 
 async def test_an_object_with_another_owner_stays_and_loses_the_dangling_reference() -> None:
-    async with stage() as s:
-        await s.play(GarbageCollector)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(GarbageCollector)
         one, two = await owned(s, "one"), await owned(s, "two")
         await owned(s, "child", one, two)
         await s.settle()
@@ -84,8 +86,8 @@ async def test_an_object_with_another_owner_stays_and_loses_the_dangling_referen
 
 
 async def test_an_owner_that_never_existed_is_absent() -> None:
-    async with stage() as s:
-        await s.play(GarbageCollector)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(GarbageCollector)
         ghost = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "ghost", "uid": "u-1"}}
         await owned(s, "child", ghost)
         await s.settle()
@@ -94,8 +96,8 @@ async def test_an_owner_that_never_existed_is_absent() -> None:
 
 
 async def test_an_owner_of_the_same_name_and_another_uid_is_absent() -> None:
-    async with stage() as s:
-        await s.play(GarbageCollector)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(GarbageCollector)
         old = await owned(s, "owner")
         await s.client.delete(CONFIGMAPS, "owner", "default")
         await owned(s, "owner")
@@ -105,21 +107,21 @@ async def test_an_owner_of_the_same_name_and_another_uid_is_absent() -> None:
 
 
 async def test_an_owner_recreated_during_an_interrupted_watch_is_absent() -> None:
-    async with stage() as s:
-        await s.play(GarbageCollector)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(GarbageCollector)
         await owned(s, "child", await owned(s, "owner"))
         await s.settle()
-        s.api.end_watches(Refusal.STOPPED)
+        s.fake_api.end_watches(Refusal.STOPPED)
         await s.client.delete(CONFIGMAPS, "owner", "default", propagation="Background")
         await owned(s, "owner")
-        s.api.forget_history()
+        s.fake_api.forget_history()
         await s.settle(10.0)
         assert await names(s) == ["owner"]
 
 
 async def test_a_cluster_scoped_object_with_a_namespaced_owner_stays() -> None:
-    async with stage() as s:
-        await s.play(GarbageCollector)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(GarbageCollector)
         owner = await owned(s, "owner")
         await owned(s, "volume", owner, kind=PERSISTENTVOLUMES)
         await s.settle()
@@ -129,8 +131,8 @@ async def test_a_cluster_scoped_object_with_a_namespaced_owner_stays() -> None:
 
 
 async def test_an_object_whose_owner_is_in_another_namespace_is_deleted_with_an_event() -> None:
-    async with stage() as s:
-        await s.play(GarbageCollector)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(GarbageCollector)
         owner = await owned(s, "owner")
         reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": owner["metadata"]["uid"]}
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "lost", "ownerReferences": [reference]}}
@@ -142,8 +144,8 @@ async def test_an_object_whose_owner_is_in_another_namespace_is_deleted_with_an_
 
 
 async def test_a_cycle_of_blocking_owners_is_deleted() -> None:
-    async with stage() as s:
-        await s.play(GarbageCollector)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(GarbageCollector)
         one = await owned(s, "one")
         two = await owned(s, "two", one)
         reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "two", "uid": two["metadata"]["uid"]}

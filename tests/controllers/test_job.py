@@ -11,7 +11,7 @@ from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import JOBS, PODS
 from orchestrator.controllers.jobs import indexes as job_indexes
 from orchestrator.controllers.jobs.job import Jobs
-from tests.controllers.stage import Stage, bare_pod, stage, template
+from tests.controllers.harness import ControllerHarness, bare_pod, template
 
 INDEX = "batch.kubernetes.io/job-completion-index"
 
@@ -25,12 +25,12 @@ def job(**spec: Any) -> Object:
     }
 
 
-async def live(s: Stage) -> list[Object]:
+async def live(s: ControllerHarness) -> list[Object]:
     pods = await s.objects(PODS)
     return [pod for pod in pods if pod.get("status", {}).get("phase") not in ("Succeeded", "Failed")]
 
 
-async def end(s: Stage, phase: str, pods: list[Object], code: int = 1, **status: Any) -> None:
+async def end(s: ControllerHarness, phase: str, pods: list[Object], code: int = 1, **status: Any) -> None:
     moment = rfc3339(s.system.clock.time())
     exit_code = 0 if phase == "Succeeded" else code
     terminated = {"exitCode": exit_code, "finishedAt": moment}
@@ -40,12 +40,12 @@ async def end(s: Stage, phase: str, pods: list[Object], code: int = 1, **status:
         await s.client.update_status(PODS, {**pod, "status": held})
 
 
-async def status(s: Stage) -> Object:
+async def status(s: ControllerHarness) -> Object:
     found: Object = (await s.client.get(JOBS, "web", "default"))["status"]
     return found
 
 
-async def true_conditions(s: Stage) -> dict[str, str]:
+async def true_conditions(s: ControllerHarness) -> dict[str, str]:
     held = (await status(s)).get("conditions") or []
     return {one["type"]: one["reason"] for one in held if one["status"] == "True"}
 
@@ -60,8 +60,8 @@ def test_indexes_are_formatted_and_parsed(text: str) -> None:
 
 
 async def test_a_job_runs_as_many_pods_as_its_parallelism_until_all_succeeded() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         await s.client.create(JOBS, job(completions=5, parallelism=2))
         for expected in (2, 2, 1):
             await s.settle()
@@ -80,8 +80,8 @@ async def test_a_job_runs_as_many_pods_as_its_parallelism_until_all_succeeded() 
 
 
 async def test_without_completions_no_pod_starts_after_the_first_success() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         await s.client.create(JOBS, job(parallelism=3))
         await s.settle()
         pods = await live(s)
@@ -94,8 +94,8 @@ async def test_without_completions_no_pod_starts_after_the_first_success() -> No
 
 
 async def test_failures_are_retried_with_doubled_delay_until_the_limit() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         await s.client.create(JOBS, job(completions=1, parallelism=1, backoffLimit=2))
         for delay in (10.0, 20.0):
             await s.settle()
@@ -111,8 +111,8 @@ async def test_failures_are_retried_with_doubled_delay_until_the_limit() -> None
 
 
 async def test_a_job_past_its_deadline_fails_and_its_pods_are_deleted() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         await s.client.create(JOBS, job(completions=1, parallelism=1, activeDeadlineSeconds=30))
         await s.settle(29.0)
         assert await true_conditions(s) == {}
@@ -122,8 +122,8 @@ async def test_a_job_past_its_deadline_fails_and_its_pods_are_deleted() -> None:
 
 
 async def test_a_suspended_job_has_no_pods_until_it_is_resumed() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         await s.client.create(JOBS, job(completions=1, parallelism=1, suspend=True))
         await s.settle()
         assert await live(s) == []
@@ -140,8 +140,8 @@ async def test_a_suspended_job_has_no_pods_until_it_is_resumed() -> None:
 
 
 async def test_an_indexed_job_creates_one_pod_per_index() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         await s.client.create(JOBS, job(completions=3, parallelism=3, completionMode="Indexed"))
         await s.settle()
         pods = await live(s)
@@ -157,8 +157,8 @@ async def test_an_indexed_job_creates_one_pod_per_index() -> None:
 
 
 async def test_with_a_limit_per_index_other_indexes_complete() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         spec = {"completions": 2, "parallelism": 2, "completionMode": "Indexed", "backoffLimitPerIndex": 1}
         await s.client.create(JOBS, job(**spec))
         await s.settle()
@@ -178,8 +178,8 @@ async def test_with_a_limit_per_index_other_indexes_complete() -> None:
 
 
 async def test_too_many_failed_indexes_fail_the_job() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         spec = {"completions": 4, "parallelism": 4, "completionMode": "Indexed"}
         await s.client.create(JOBS, job(**spec, backoffLimitPerIndex=0, maxFailedIndexes=1))
         await s.settle()
@@ -194,8 +194,8 @@ def rule(action: str) -> Object:
 
 
 async def test_a_failure_policy_fails_the_job_on_an_exit_code() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         await s.client.create(JOBS, job(completions=2, parallelism=2, podFailurePolicy={"rules": [rule("FailJob")]}))
         await s.settle()
         first, second = await live(s)
@@ -211,8 +211,8 @@ async def test_a_failure_policy_fails_the_job_on_an_exit_code() -> None:
 
 
 async def test_an_ignored_failure_is_replaced_and_not_counted() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         rules = [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}]
         spec = {"completions": 1, "parallelism": 1, "backoffLimit": 0, "podFailurePolicy": {"rules": rules}}
         await s.client.create(JOBS, job(**spec))
@@ -224,8 +224,8 @@ async def test_an_ignored_failure_is_replaced_and_not_counted() -> None:
 
 
 async def test_fail_index_fails_one_index_at_once() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         spec = {"completions": 2, "parallelism": 2, "completionMode": "Indexed", "backoffLimitPerIndex": 5}
         await s.client.create(JOBS, job(**spec, podFailurePolicy={"rules": [rule("FailIndex")]}))
         await s.settle()
@@ -237,8 +237,8 @@ async def test_fail_index_fails_one_index_at_once() -> None:
 
 @pytest.mark.parametrize("stated", [{"succeededIndexes": "1"}, {"succeededCount": 1}])
 async def test_a_success_policy_completes_the_job_early(stated: Object) -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         spec = {"completions": 3, "parallelism": 3, "completionMode": "Indexed", "successPolicy": {"rules": [stated]}}
         await s.client.create(JOBS, job(**spec))
         await s.settle()
@@ -249,8 +249,8 @@ async def test_a_success_policy_completes_the_job_early(stated: Object) -> None:
 
 
 async def test_with_replacement_policy_failed_a_pod_is_replaced_after_its_end() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         await s.client.create(JOBS, job(completions=1, parallelism=1, podReplacementPolicy="Failed"))
         await s.settle()
         (pod,) = await live(s)
@@ -262,8 +262,8 @@ async def test_with_replacement_policy_failed_a_pod_is_replaced_after_its_end() 
 
 
 async def test_a_pod_deleted_by_its_kubelet_without_a_final_phase_counts_as_ended() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         spec = {"completions": 1, "parallelism": 1, "podReplacementPolicy": "Failed", "activeDeadlineSeconds": 5}
         await s.client.create(JOBS, job(**spec))
         await s.settle()
@@ -279,8 +279,8 @@ async def test_a_pod_deleted_by_its_kubelet_without_a_final_phase_counts_as_ende
 
 
 async def test_pods_deleted_by_lower_parallelism_are_not_counted() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         await s.client.create(JOBS, job(completions=5, parallelism=4))
         await s.settle()
         await s.client.patch(JOBS, "web", "default", {"spec": {"parallelism": 1}})
@@ -290,8 +290,8 @@ async def test_pods_deleted_by_lower_parallelism_are_not_counted() -> None:
 
 
 async def test_adopted_pods_get_the_finalizer_and_released_ones_lose_it() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         await s.client.create(PODS, bare_pod("alone", {"app": "web"}))
         await s.settle()
         await s.client.create(JOBS, job(completions=1, parallelism=1))
@@ -307,8 +307,8 @@ async def test_adopted_pods_get_the_finalizer_and_released_ones_lose_it() -> Non
 
 
 async def test_pods_of_a_deleted_job_lose_their_finalizer() -> None:
-    async with stage() as s:
-        await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Jobs)
         await s.client.create(JOBS, job(completions=2, parallelism=2))
         await s.settle()
         await s.client.delete(JOBS, "web", "default")
@@ -317,8 +317,8 @@ async def test_pods_of_a_deleted_job_lose_their_finalizer() -> None:
 
 
 async def test_each_ended_pod_is_counted_once_although_the_controller_is_killed() -> None:
-    async with stage() as s:
-        ref = await s.play(Jobs)
+    async with ControllerHarness.start() as s:
+        ref = await s.start_controller(Jobs)
         await s.client.create(JOBS, job(completions=40, parallelism=10))
         for number in range(60):
             await s.settle(3.0)

@@ -4,7 +4,7 @@ from typing import Any
 
 from orchestrator.apimachinery.addresses import pool_of
 from orchestrator.client.kinds import SERVICES
-from tests.controllers.served import served
+from tests.controllers.control_plane import start_control_plane
 
 
 def service(name: str, **spec: Any) -> dict[str, Any]:
@@ -12,7 +12,7 @@ def service(name: str, **spec: Any) -> dict[str, Any]:
 
 
 async def test_each_load_balancer_has_an_address_of_its_own() -> None:
-    async with served("load-balancer") as s:
+    async with start_control_plane("load-balancer") as s:
         for name in ("one", "two"):
             await s.client.create(SERVICES, service(name, type="LoadBalancer"))
         await s.client.create(SERVICES, service("plain"))
@@ -27,7 +27,7 @@ async def test_each_load_balancer_has_an_address_of_its_own() -> None:
 
 
 async def test_the_address_goes_with_the_type() -> None:
-    async with served("load-balancer") as s:
+    async with start_control_plane("load-balancer") as s:
         await s.client.create(SERVICES, service("web", type="LoadBalancer"))
         await s.settle()
         await s.client.patch(SERVICES, "web", "default", {"spec": {"type": "ClusterIP"}})
@@ -36,7 +36,7 @@ async def test_the_address_goes_with_the_type() -> None:
 
 
 async def test_load_balancers_share_a_pool_and_wait_while_it_is_empty() -> None:
-    async with served("load-balancer", pool=pool_of("192.0.2.9-192.0.2.10")) as s:
+    async with start_control_plane("load-balancer", pool=pool_of("192.0.2.9-192.0.2.10")) as s:
 
         async def given() -> dict[str, list[str]]:
             found = (await s.client.list(SERVICES, "default")).objects()
@@ -57,7 +57,7 @@ async def test_load_balancers_share_a_pool_and_wait_while_it_is_empty() -> None:
 
 
 async def test_a_load_balancer_gets_the_address_that_it_asks_for() -> None:
-    async with served("load-balancer", pool=pool_of("192.0.2.0/28")) as s:
+    async with start_control_plane("load-balancer", pool=pool_of("192.0.2.0/28")) as s:
         await s.client.create(SERVICES, service("any", type="LoadBalancer"))
         await s.settle()
         await s.client.create(SERVICES, service("web", type="LoadBalancer", loadBalancerIP="192.0.2.7"))
@@ -71,7 +71,7 @@ async def test_a_load_balancer_gets_the_address_that_it_asks_for() -> None:
 
 
 async def test_reserved_ports_at_loopback_addresses_are_replaced_and_named() -> None:
-    async with served("load-balancer", on_loopback=True, first_port=lambda: 1024) as s:
+    async with start_control_plane("load-balancer", on_loopback=True, first_port=lambda: 1024) as s:
         ports = [{"name": "a", "port": 80}, {"name": "b", "port": 8080}]
         await s.client.create(SERVICES, service("web", type="LoadBalancer", ports=ports))
         bare = service("bare", type="LoadBalancer", ports=ports, allocateLoadBalancerNodePorts=False)
@@ -93,7 +93,7 @@ async def test_reserved_ports_at_loopback_addresses_are_replaced_and_named() -> 
 
 
 async def test_ports_at_other_addresses_are_not_replaced() -> None:
-    async with served("load-balancer", first_port=lambda: 1024) as s:
+    async with start_control_plane("load-balancer", first_port=lambda: 1024) as s:
         await s.client.create(SERVICES, service("web", type="LoadBalancer"))
         await s.settle()
         [ingress] = (await s.client.get(SERVICES, "web", "default"))["status"]["loadBalancer"]["ingress"]

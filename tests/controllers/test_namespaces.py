@@ -8,7 +8,7 @@ from orchestrator.client.kinds import CONFIGMAPS, EVENTS, NAMESPACES, PODS, SECR
 from orchestrator.controllers.accounts.namespace import Namespaces, Remaining, status
 from orchestrator.controllers.accounts.root_ca import RootCertificates
 from orchestrator.controllers.accounts.serviceaccount import ServiceAccounts
-from tests.controllers.stage import Stage, bare_pod, stage
+from tests.controllers.harness import ControllerHarness, bare_pod
 from tests.controllers.views import view
 
 
@@ -23,8 +23,8 @@ def namespace(name: str, **metadata: object) -> dict[str, object]:
 
 
 async def test_every_namespace_has_a_default_account_which_is_recreated() -> None:
-    async with stage() as s:
-        await s.play(ServiceAccounts)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(ServiceAccounts)
         await s.client.create(NAMESPACES, namespace("team"))
         await s.settle()
         assert [held["metadata"]["name"] for held in await s.objects(SERVICEACCOUNTS, "team")] == ["default"]
@@ -38,8 +38,8 @@ async def test_the_root_certificate_is_published_and_corrected() -> None:
         def __init__(self, *args: object, **options: object) -> None:
             super().__init__(*args, certificate="PEM", **options)
 
-    async with stage() as s:
-        await s.play(Published)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Published)
         await s.client.create(NAMESPACES, namespace("team"))
         await s.settle()
         change = {"data": {"ca.crt": "wrong", "more": "x"}}
@@ -48,7 +48,7 @@ async def test_the_root_certificate_is_published_and_corrected() -> None:
         assert (await s.client.get(CONFIGMAPS, "kube-root-ca.crt", "team"))["data"] == {"ca.crt": "PEM"}
 
 
-async def end(s: Stage, name: str) -> None:
+async def end(s: ControllerHarness, name: str) -> None:
     """Do what the API server does at a delete: set the deletion timestamp, since ``spec.finalizers`` is not empty."""
     obj = await s.client.get(NAMESPACES, name)
     obj["metadata"]["finalizers"] = ["kubernetes"]
@@ -58,8 +58,8 @@ async def end(s: Stage, name: str) -> None:
 
 @pytest.mark.slow
 async def test_a_deleted_namespace_is_emptied_pods_first() -> None:
-    async with stage() as s:
-        await s.play(Namespaces)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Namespaces)
         await s.client.create(NAMESPACES, namespace("team"))
         pod = {**bare_pod("held", {}), "metadata": {"name": "held", "finalizers": ["example.com/hold"]}}
         await s.client.create(PODS, pod, "team")
@@ -79,8 +79,8 @@ async def test_a_deleted_namespace_is_emptied_pods_first() -> None:
 
 async def test_the_events_of_a_deleted_namespace_are_deleted() -> None:
     """Otherwise a new namespace of the same name begins with them."""
-    async with stage() as s:
-        await s.play(Namespaces)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Namespaces)
         await s.client.create(NAMESPACES, namespace("team"))
         regarding = {"kind": "Pod", "name": "web", "namespace": "team"}
         event = {"metadata": {"name": "web.1"}, "involvedObject": regarding, "reason": "Started", "type": "Normal"}

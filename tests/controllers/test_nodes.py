@@ -13,7 +13,7 @@ from orchestrator.controllers.nodes.lifecycle import NodeLifecycle
 from orchestrator.controllers.nodes.pod_gc import PodCollector, surplus
 from orchestrator.controllers.nodes.taint_eviction import TaintEviction
 from orchestrator.controllers.nodes.taints import tolerated_seconds
-from tests.controllers.stage import Stage, bare_pod, ready_status, stage
+from tests.controllers.harness import ControllerHarness, bare_pod, ready_status
 from tests.controllers.views import view
 
 NOT_READY = "node.kubernetes.io/not-ready"
@@ -25,7 +25,7 @@ def node(name: str) -> Object:
     return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "spec": {}, "status": status}
 
 
-async def renew(s: Stage, name: str) -> None:
+async def renew(s: ControllerHarness, name: str) -> None:
     spec = {"renewTime": rfc3339(s.system.clock.time()), "holderIdentity": name}
     try:
         await s.client.patch(LEASES, name, "kube-node-lease", {"spec": spec})
@@ -35,7 +35,7 @@ async def renew(s: Stage, name: str) -> None:
         await s.client.create(LEASES, lease)
 
 
-async def live(s: Stage, seconds: int, *names: str) -> None:
+async def live(s: ControllerHarness, seconds: int, *names: str) -> None:
     """Let time pass while these nodes renew their leases."""
     for _ in range(seconds // 10):
         for name in names:
@@ -47,17 +47,17 @@ def keys(obj: Object) -> set[tuple[str, str]]:
     return {(taint["key"], taint["effect"]) for taint in obj["spec"].get("taints") or []}
 
 
-async def bound(s: Stage, name: str, node: str, **spec: object) -> None:
+async def bound(s: ControllerHarness, name: str, node: str, **spec: object) -> None:
     made = await s.client.create(PODS, bare_pod(name, {"app": "web"}, nodeName=node, **spec))
     await s.client.update_status(PODS, {**made, "status": ready_status(s.system.clock.time())})
 
 
 async def test_a_node_without_heartbeats_is_tainted_and_its_pods_unready() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         for name in ("one", "two"):
             await s.client.create(NODES, node(name))
         await bound(s, "web-1", "two")
-        await s.play(NodeLifecycle)
+        await s.start_controller(NodeLifecycle)
         await live(s, 30, "one", "two")
         await live(s, 30, "one")
         assert keys(await s.client.get(NODES, "two")) == set()
@@ -72,10 +72,10 @@ async def test_a_node_without_heartbeats_is_tainted_and_its_pods_unready() -> No
 
 
 async def test_pods_stay_ready_on_a_node_that_reports_its_container_runtime_down() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.client.create(NODES, node("one"))
         await bound(s, "web-1", "one")
-        await s.play(NodeLifecycle)
+        await s.start_controller(NodeLifecycle)
         await live(s, 10, "one")
         down = {"type": "Ready", "status": "False", "reason": "KubeletNotReady"}
         await s.client.patch(NODES, "one", "", {"status": {"conditions": [down]}}, subresource="status")
@@ -86,10 +86,10 @@ async def test_pods_stay_ready_on_a_node_that_reports_its_container_runtime_down
 
 
 async def test_a_stalled_controller_does_not_count_nodes_as_lost() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         for name in ("one", "two"):
             await s.client.create(NODES, node(name))
-        await s.play(NodeLifecycle)
+        await s.start_controller(NodeLifecycle)
         await live(s, 30, "one", "two")
         loop: Any = asyncio.get_running_loop()
         loop._now += 45.0  # as on a machine that was suspended: all timers fire late
@@ -100,20 +100,20 @@ async def test_a_stalled_controller_does_not_count_nodes_as_lost() -> None:
 
 
 async def test_no_pod_is_evicted_when_no_node_is_ready() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         for name in ("one", "two"):
             await s.client.create(NODES, node(name))
-        await s.play(NodeLifecycle)
+        await s.start_controller(NodeLifecycle)
         await s.settle(120.0)
         for name in ("one", "two"):
             assert keys(await s.client.get(NODES, name)) == {(UNREACHABLE, "NoSchedule")}
 
 
 async def test_a_recovered_node_loses_its_taints() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         for name in ("one", "two"):
             await s.client.create(NODES, node(name))
-        await s.play(NodeLifecycle)
+        await s.start_controller(NodeLifecycle)
         await live(s, 100, "one")
         back = await s.client.get(NODES, "two")
         back["status"]["conditions"] = [{"type": "Ready", "status": "True"}]
@@ -123,20 +123,20 @@ async def test_a_recovered_node_loses_its_taints() -> None:
 
 
 async def test_a_cordoned_node_is_tainted_unschedulable() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.client.create(NODES, {**node("one"), "spec": {"unschedulable": True}})
-        await s.play(NodeLifecycle)
+        await s.start_controller(NodeLifecycle)
         await s.settle()
         assert keys(await s.client.get(NODES, "one")) == {("node.kubernetes.io/unschedulable", "NoSchedule")}
 
 
 async def test_pods_are_evicted_when_their_toleration_runs_out() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.client.create(NODES, node("one"))
         await bound(s, "now", "one")
         await bound(s, "later", "one", tolerations=[{"key": NOT_READY, "operator": "Exists", "tolerationSeconds": 60}])
         await bound(s, "never", "one", tolerations=[{"operator": "Exists"}])
-        await s.play(TaintEviction)
+        await s.start_controller(TaintEviction)
         await s.settle()
         added = rfc3339(s.system.clock.time())
         taint = {"key": NOT_READY, "effect": "NoExecute", "timeAdded": added}
@@ -148,10 +148,10 @@ async def test_pods_are_evicted_when_their_toleration_runs_out() -> None:
 
 
 async def test_removing_a_taint_cancels_the_eviction() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.client.create(NODES, node("one"))
         await bound(s, "later", "one", tolerations=[{"key": NOT_READY, "operator": "Exists", "tolerationSeconds": 60}])
-        await s.play(TaintEviction)
+        await s.start_controller(TaintEviction)
         taint = {"key": NOT_READY, "effect": "NoExecute", "timeAdded": rfc3339(s.system.clock.time())}
         await s.client.patch(NODES, "one", "", {"spec": {"taints": [taint]}})
         await s.settle(30.0)
@@ -172,11 +172,11 @@ def test_the_shortest_of_several_tolerations_applies() -> None:
 
 
 async def test_pods_of_a_removed_node_are_deleted_after_the_quarantine() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.client.create(NODES, node("one"))
         await bound(s, "stays", "one")
         await bound(s, "orphan", "gone")
-        await s.play(PodCollector)
+        await s.start_controller(PodCollector)
         await s.settle(30.0)
         assert len(await s.objects(PODS)) == 2
         await s.settle(60.0)

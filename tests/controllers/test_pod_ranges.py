@@ -6,24 +6,24 @@ from typing import Any
 from orchestrator.client.joining import NETWORKS, SERVING
 from orchestrator.client.kinds import NODES
 from orchestrator.controllers.nodes.pod_ranges import second_of
-from tests.controllers.served import Served, served
+from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 
-async def add(s: Served, name: str, annotations: dict[str, str], **spec: Any) -> None:
+async def add(s: ControlPlaneHarness, name: str, annotations: dict[str, str], **spec: Any) -> None:
     await s.client.create(NODES, {"metadata": {"name": name, "annotations": annotations}, "spec": spec})
 
 
-async def ready(s: Served, name: str, runtime: str = "process://1.0") -> None:
+async def ready(s: ControlPlaneHarness, name: str, runtime: str = "process://1.0") -> None:
     status = {"conditions": [{"type": "Ready", "status": "True"}], "nodeInfo": {"containerRuntimeVersion": runtime}}
     await s.client.patch(NODES, name, document={"status": status}, subresource="status")
 
 
-async def ranges(s: Served) -> dict[str, str | None]:
+async def ranges(s: ControlPlaneHarness) -> dict[str, str | None]:
     return {one["metadata"]["name"]: one["spec"].get("podCIDR") for one in (await s.client.list(NODES)).objects()}
 
 
 async def test_each_joined_node_gets_a_range_that_nobody_uses() -> None:
-    async with served("node-ipam") as s:
+    async with start_control_plane("node-ipam") as s:
         await add(s, "node-1", {NETWORKS: "10.240.16.0/20,10.112.0.0/20,fd00:1:2:1::/64"})
         await add(s, "fixed", {SERVING: "pem"}, podCIDR="10.240.0.0/20", podCIDRs=["10.240.0.0/20"])
         for name in ("a", "b"):
@@ -35,7 +35,7 @@ async def test_each_joined_node_gets_a_range_that_nobody_uses() -> None:
 
 
 async def test_ranges_wait_until_the_servers_nodes_have_named_theirs() -> None:
-    async with served("node-ipam") as s:
+    async with start_control_plane("node-ipam") as s:
         await add(s, "node-1", {})
         await ready(s, "node-1")
         await add(s, "a", {SERVING: "pem"})
@@ -47,7 +47,7 @@ async def test_ranges_wait_until_the_servers_nodes_have_named_theirs() -> None:
 
 
 async def test_simulated_nodes_have_no_ranges_to_wait_for() -> None:
-    async with served("node-ipam") as s:
+    async with start_control_plane("node-ipam") as s:
         await add(s, "node-1", {})
         await ready(s, "node-1", "simulated://1.0")
         await add(s, "a", {SERVING: "pem"})

@@ -10,7 +10,7 @@ from orchestrator.api.custom.catalog import Catalog
 from orchestrator.api.schema import schema
 from orchestrator.api.type_checking import expression_warnings
 from orchestrator.client.kinds import VALIDATINGADMISSIONPOLICIES
-from tests.controllers.served import served
+from tests.controllers.control_plane import start_control_plane
 
 RULE = {"apiGroups": ["apps"], "apiVersions": ["v1"], "resources": ["deployments"], "operations": ["CREATE"]}
 
@@ -49,7 +49,7 @@ def test_warnings(expression: str, warning: str) -> None:
 
 
 async def test_the_status_has_the_result() -> None:
-    async with served("validatingadmissionpolicy-status") as s:
+    async with start_control_plane("validatingadmissionpolicy-status") as s:
         for name, text in (("right", "object.spec.replicas > 1"), ("wrong", "object.spec.replicas > '1'")):
             made = policy({"expression": text, "messageExpression": "'got ' + object.spec.replicas"})
             if name == "right":

@@ -8,30 +8,30 @@ import pytest
 
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import IPADDRESSES, SERVICECIDRS, SERVICES
-from tests.controllers.served import Served, served
+from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 
-async def add_range(s: Served, name: str, *cidrs: str) -> None:
+async def add_range(s: ControlPlaneHarness, name: str, *cidrs: str) -> None:
     await s.client.create(SERVICECIDRS, {"metadata": {"name": name}, "spec": {"cidrs": list(cidrs)}})
 
 
-async def ready(s: Served, name: str) -> dict[str, Any]:
+async def ready(s: ControlPlaneHarness, name: str) -> dict[str, Any]:
     (condition,) = (await s.client.get(SERVICECIDRS, name))["status"]["conditions"]
     return {key: condition.get(key, "") for key in ("type", "status", "reason")}
 
 
-async def add_service(s: Served, name: str, address: str = "") -> str:
+async def add_service(s: ControlPlaneHarness, name: str, address: str = "") -> str:
     spec = {"ports": [{"port": 80}], **({"clusterIP": address} if address else {})}
     made = await s.client.create(SERVICES, {"metadata": {"name": name, "namespace": "default"}, "spec": spec})
     return str(made["spec"]["clusterIP"])
 
 
-async def names(s: Served) -> set[str]:
+async def names(s: ControlPlaneHarness) -> set[str]:
     return {one["metadata"]["name"] for one in (await s.client.list(IPADDRESSES)).objects()}
 
 
 async def test_services_take_addresses_of_another_range_once_it_is_ready() -> None:
-    async with served("service-cidr", "ip-address") as s:
+    async with start_control_plane("service-cidr", "ip-address") as s:
         with pytest.raises(StatusError, match="not in the valid range"):
             await add_service(s, "early", "10.200.0.5")
         await add_range(s, "more", "10.200.0.0/28")
@@ -43,7 +43,7 @@ async def test_services_take_addresses_of_another_range_once_it_is_ready() -> No
 
 
 async def test_a_range_stays_while_a_service_has_an_address_of_it() -> None:
-    async with served("service-cidr", "ip-address") as s:
+    async with start_control_plane("service-cidr", "ip-address") as s:
         await add_range(s, "more", "10.200.0.0/28")
         await s.settle()
         await add_service(s, "web", "10.200.0.5")
@@ -61,7 +61,7 @@ async def test_a_range_stays_while_a_service_has_an_address_of_it() -> None:
 
 
 async def test_a_free_range_goes_after_a_grace_period() -> None:
-    async with served("service-cidr", "ip-address") as s:
+    async with start_control_plane("service-cidr", "ip-address") as s:
         await add_range(s, "more", "10.200.0.0/28")
         await s.settle()
         await s.client.delete(SERVICECIDRS, "more")
@@ -73,7 +73,7 @@ async def test_a_free_range_goes_after_a_grace_period() -> None:
 
 
 async def test_a_larger_range_frees_the_one_inside() -> None:
-    async with served("service-cidr", "ip-address") as s:
+    async with start_control_plane("service-cidr", "ip-address") as s:
         await add_range(s, "small", "10.200.0.0/28")
         await s.settle()
         await add_service(s, "web", "10.200.0.5")
@@ -89,7 +89,7 @@ async def test_a_larger_range_frees_the_one_inside() -> None:
 
 
 async def test_each_address_of_a_service_has_an_object() -> None:
-    async with served("service-cidr", "ip-address") as s:
+    async with start_control_plane("service-cidr", "ip-address") as s:
         await s.settle()
         first = await names(s)
         address = await add_service(s, "web")

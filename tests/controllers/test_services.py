@@ -8,10 +8,10 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import ENDPOINTS, ENDPOINTSLICES, NODES, PODS, SERVICES
 from orchestrator.controllers.services.endpoints import EndpointsWriter
 from orchestrator.controllers.services.endpointslice import EndpointSlices
-from tests.controllers.stage import Stage, bare_pod, ready_status, service, stage
+from tests.controllers.harness import ControllerHarness, bare_pod, ready_status, service
 
 
-async def pods(s: Stage, count: int, app: str = "web", **spec: object) -> None:
+async def pods(s: ControllerHarness, count: int, app: str = "web", **spec: object) -> None:
     for number in range(count):
         made = await s.client.create(PODS, bare_pod(f"{app}-{number}", {"app": app}, nodeName="node-1", **spec))
         status = ready_status(s.system.clock.time(), number)
@@ -23,8 +23,8 @@ def addresses(slices: list[Object]) -> set[str]:
 
 
 async def test_a_slice_has_at_most_a_hundred_endpoints() -> None:
-    async with stage() as s:
-        await s.play(EndpointSlices)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(EndpointSlices)
         await pods(s, 150)
         await s.client.create(SERVICES, service())
         await s.settle()
@@ -38,8 +38,8 @@ async def test_a_slice_has_at_most_a_hundred_endpoints() -> None:
 
 
 async def test_a_service_without_pods_has_one_empty_slice() -> None:
-    async with stage() as s:
-        await s.play(EndpointSlices)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(EndpointSlices)
         await s.client.create(SERVICES, service())
         await s.settle()
         (held,) = await s.objects(ENDPOINTSLICES)
@@ -47,8 +47,8 @@ async def test_a_service_without_pods_has_one_empty_slice() -> None:
 
 
 async def test_a_pod_that_fails_its_readiness_is_not_ready_in_its_slice() -> None:
-    async with stage() as s:
-        await s.play(EndpointSlices)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(EndpointSlices)
         await s.client.create(SERVICES, service())
         await pods(s, 2)
         await s.settle()
@@ -62,23 +62,23 @@ async def test_a_pod_that_fails_its_readiness_is_not_ready_in_its_slice() -> Non
 
 
 async def test_a_burst_of_pods_causes_few_slice_writes() -> None:
-    async with stage() as s:
-        await s.play(EndpointSlices)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(EndpointSlices)
         await s.client.create(SERVICES, service())
         await s.settle()
         await pods(s, 100)
         await s.settle()
-        assert s.api.requests.get("update endpointslices", 0) <= 3
+        assert s.fake_api.requests.get("update endpointslices", 0) <= 3
         assert len(addresses(await s.objects(ENDPOINTSLICES))) == 100
 
 
 async def test_an_endpoint_has_the_zone_of_its_node() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         labels = {"topology.kubernetes.io/zone": "east"}
         await s.client.create(
             NODES, {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1", "labels": labels}}
         )
-        await s.play(EndpointSlices)
+        await s.start_controller(EndpointSlices)
         await s.client.create(SERVICES, service())
         await pods(s, 1)
         await s.settle()
@@ -95,10 +95,10 @@ async def test_an_endpoint_has_the_zone_of_its_node() -> None:
     ],
 )
 async def test_the_traffic_distribution_of_a_service_is_a_hint_in_its_slices(distribution: str, hints: Object) -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         metadata = {"name": "node-1", "labels": {"topology.kubernetes.io/zone": "east"}}
         await s.client.create(NODES, {"apiVersion": "v1", "kind": "Node", "metadata": metadata})
-        await s.play(EndpointSlices)
+        await s.start_controller(EndpointSlices)
         made = service()
         made["spec"]["trafficDistribution"] = distribution
         await s.client.create(SERVICES, made)
@@ -109,8 +109,8 @@ async def test_the_traffic_distribution_of_a_service_is_a_hint_in_its_slices(dis
 
 
 async def test_named_target_ports_are_resolved_for_each_pod() -> None:
-    async with stage() as s:
-        await s.play(EndpointSlices)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(EndpointSlices)
         await s.client.create(SERVICES, service(ports=[{"name": "http", "port": 80, "targetPort": "web"}]))
         for name, number in (("one", 8080), ("two", 9090)):
             containers = [{"name": "c", "ports": [{"name": "web", "containerPort": number}]}]
@@ -122,24 +122,24 @@ async def test_named_target_ports_are_resolved_for_each_pod() -> None:
 
 
 async def test_a_deleted_pod_is_removed_from_its_own_slice_only() -> None:
-    async with stage() as s:
-        await s.play(EndpointSlices)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(EndpointSlices)
         await s.client.create(SERVICES, service())
         await s.client.create(SERVICES, service("other"))
         await pods(s, 2)
         await pods(s, 1, app="other")
         await s.settle()
-        before = s.api.requests.get("update endpointslices", 0)
+        before = s.fake_api.requests.get("update endpointslices", 0)
         await s.client.delete(PODS, "web-0", "default")
         await s.settle()
         slices = await s.objects(ENDPOINTSLICES)
         assert len(addresses(slices)) == 2
-        assert s.api.requests["update endpointslices"] == before + 1
+        assert s.fake_api.requests["update endpointslices"] == before + 1
 
 
 async def test_endpoints_list_ready_and_unready_addresses_separately() -> None:
-    async with stage() as s:
-        await s.play(EndpointsWriter)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(EndpointsWriter)
         await s.client.create(SERVICES, service())
         await pods(s, 2)
         pod = await s.client.get(PODS, "web-0", "default")
@@ -153,8 +153,8 @@ async def test_endpoints_list_ready_and_unready_addresses_separately() -> None:
 
 
 async def test_endpoints_are_deleted_with_their_service() -> None:
-    async with stage() as s:
-        await s.play(EndpointsWriter)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(EndpointsWriter)
         await s.client.create(SERVICES, service())
         await s.settle()
         assert len(await s.objects(ENDPOINTS)) == 1

@@ -9,7 +9,7 @@ import pytest
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, STORAGEVERSIONMIGRATIONS, Kind
 from orchestrator.store.protocol import Range
-from tests.controllers.served import Served, served
+from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 CONTROLLERS = ("customresourcedefinition", "storage-version-migrator")
 MUGS = {version: Kind("example.com", version, "mugs", "Mug") for version in ("v1", "v2")}
@@ -27,19 +27,19 @@ def migration(name: str, resource: str = "mugs", group: str = "example.com") -> 
     return {"metadata": {"name": name}, "spec": {"resource": {"group": group, "resource": resource}}}
 
 
-async def state(s: Served, name: str) -> dict[str, tuple[str, str]]:
+async def state(s: ControlPlaneHarness, name: str) -> dict[str, tuple[str, str]]:
     found = await s.client.get(STORAGEVERSIONMIGRATIONS, name)
     return {each["type"]: (each["status"], each["reason"]) for each in found["status"].get("conditions") or ()}
 
 
-async def versions(s: Served) -> list[str]:
+async def versions(s: ControlPlaneHarness) -> list[str]:
     """In which version each mug is stored."""
     values = (await s.store.ask(Range("example.com/mugs/"))).values
     return ["v2" if b"example.com/v2" in value.parts[2] else "v1" for value in values]
 
 
 async def test_objects_are_stored_in_the_new_version() -> None:
-    async with served(*CONTROLLERS) as s:
+    async with start_control_plane(*CONTROLLERS) as s:
         await s.client.create(CUSTOMRESOURCEDEFINITIONS, definition("v1"))
         await s.settle()
         for name in ("a", "b"):
@@ -64,7 +64,7 @@ async def test_objects_are_stored_in_the_new_version() -> None:
 
 
 async def test_a_conversion_webhook_that_does_not_answer_is_waited_for() -> None:
-    async with served(*CONTROLLERS) as s:
+    async with start_control_plane(*CONTROLLERS) as s:
         await s.client.create(CUSTOMRESOURCEDEFINITIONS, definition("v1"))
         await s.settle()
         await s.client.create(MUGS["v1"], {"metadata": {"name": "a", "namespace": "default"}})
@@ -88,14 +88,14 @@ async def test_a_conversion_webhook_that_does_not_answer_is_waited_for() -> None
 
 
 async def test_built_in_resources_have_nothing_to_migrate() -> None:
-    async with served(*CONTROLLERS) as s:
+    async with start_control_plane(*CONTROLLERS) as s:
         await s.client.create(STORAGEVERSIONMIGRATIONS, migration("maps", "configmaps", ""))
         await s.settle()
         assert (await state(s, "maps"))["Succeeded"] == ("True", "StorageVersionMigrationSucceeded")
 
 
 async def test_a_resource_that_nobody_serves_fails_after_a_minute() -> None:
-    async with served(*CONTROLLERS) as s:
+    async with start_control_plane(*CONTROLLERS) as s:
         await s.client.create(STORAGEVERSIONMIGRATIONS, migration("none", "cups"))
         await s.settle()
         assert await state(s, "none") == {}
@@ -104,7 +104,7 @@ async def test_a_resource_that_nobody_serves_fails_after_a_minute() -> None:
 
 
 async def test_the_resource_is_named_and_stays() -> None:
-    async with served() as s:
+    async with start_control_plane() as s:
         with pytest.raises(StatusError, match="resource is required to be set"):
             await s.client.create(STORAGEVERSIONMIGRATIONS, {"metadata": {"name": "x"}, "spec": {"resource": {}}})
         await s.client.create(STORAGEVERSIONMIGRATIONS, migration("m"))

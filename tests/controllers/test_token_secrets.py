@@ -7,7 +7,7 @@ from base64 import b64decode
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.door_messages import Authenticate
 from orchestrator.client.kinds import SECRETS, SERVICEACCOUNTS
-from tests.controllers.served import Served, served
+from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 ACCOUNT = "kubernetes.io/service-account.name"
 
@@ -17,16 +17,16 @@ def token_secret(name: str = "robot", account: str = "robot") -> Object:
     return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "kubernetes.io/service-account-token"}
 
 
-async def make_account(s: Served) -> None:
+async def make_account(s: ControlPlaneHarness) -> None:
     await s.client.create(SERVICEACCOUNTS, {"metadata": {"name": "robot", "namespace": "default"}})
 
 
-async def names(s: Served) -> list[str]:
+async def names(s: ControlPlaneHarness) -> list[str]:
     return [one["metadata"]["name"] for one in (await s.client.list(SECRETS, "default")).objects()]
 
 
 async def test_a_token_secret_is_filled_with_a_token_of_its_account() -> None:
-    async with served("token-secrets", certificate="PEM") as s:
+    async with start_control_plane("token-secrets", certificate="PEM") as s:
         await make_account(s)
         await s.client.create(SECRETS, token_secret())
         await s.settle()
@@ -37,7 +37,7 @@ async def test_a_token_secret_is_filled_with_a_token_of_its_account() -> None:
 
 
 async def test_a_token_that_was_removed_is_made_again() -> None:
-    async with served("token-secrets") as s:
+    async with start_control_plane("token-secrets") as s:
         await make_account(s)
         await s.client.create(SECRETS, token_secret())
         await s.settle()
@@ -47,7 +47,7 @@ async def test_a_token_that_was_removed_is_made_again() -> None:
 
 
 async def test_a_token_secret_ends_with_its_account() -> None:
-    async with served("token-secrets") as s:
+    async with start_control_plane("token-secrets") as s:
         await make_account(s)
         await s.client.create(SECRETS, token_secret())
         await s.client.create(SECRETS, token_secret("orphan", "none"))
@@ -59,14 +59,14 @@ async def test_a_token_secret_ends_with_its_account() -> None:
 
 
 async def test_other_secrets_are_left_alone() -> None:
-    async with served("token-secrets") as s:
+    async with start_control_plane("token-secrets") as s:
         await s.client.create(SECRETS, {"metadata": {"name": "mine", "namespace": "default"}, "type": "Opaque"})
         await s.settle()
         assert "data" not in await s.client.get(SECRETS, "mine", "default")
 
 
 async def test_a_server_without_a_key_leaves_the_secret_empty() -> None:
-    async with served("token-secrets", tokens=False) as s:
+    async with start_control_plane("token-secrets", tokens=False) as s:
         await make_account(s)
         await s.client.create(SECRETS, token_secret())
         await s.settle()

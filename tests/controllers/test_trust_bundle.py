@@ -5,7 +5,7 @@ import datetime
 from orchestrator.apiserver.certs import make_ca
 from orchestrator.client.kinds import CLUSTERTRUSTBUNDLES
 from orchestrator.controllers.accounts.trust_bundle import SIGNER, bundle_name
-from tests.controllers.served import served
+from tests.controllers.control_plane import start_control_plane
 
 
 def authority() -> str:
@@ -14,7 +14,7 @@ def authority() -> str:
 
 async def test_the_authority_of_the_api_server_is_published() -> None:
     now, before = authority(), authority()
-    async with served("trust-bundle", certificate=now) as s:
+    async with start_control_plane("trust-bundle", certificate=now) as s:
         await s.settle()
         name, old = bundle_name(now), bundle_name(before)
         assert name.startswith("kubernetes.io:kube-apiserver-serving:")
@@ -29,6 +29,6 @@ async def test_the_authority_of_the_api_server_is_published() -> None:
 
 
 async def test_nothing_is_published_without_an_authority() -> None:
-    async with served("trust-bundle") as s:
+    async with start_control_plane("trust-bundle") as s:
         await s.settle()
         assert not (await s.client.list(CLUSTERTRUSTBUNDLES)).items

@@ -26,7 +26,7 @@ from orchestrator.controllers.volumes.protection import (
     VolumeProtection,
 )
 from orchestrator.controllers.volumes.provisioner import VolumeProvisioner, default_class
-from tests.controllers.stage import Stage, bare_pod, stage
+from tests.controllers.harness import ControllerHarness, bare_pod
 
 BASE = "/volumes"
 
@@ -65,17 +65,17 @@ def user(name: str = "user", **spec: Any) -> Object:
     return bare_pod(name, {}, volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}], **spec)
 
 
-async def bound(s: Stage, name: str = "data") -> tuple[str, str]:
+async def bound(s: ControllerHarness, name: str = "data") -> tuple[str, str]:
     """The phase of the claim, and its volume."""
     held = await s.client.get(PERSISTENTVOLUMECLAIMS, name, "default")
     return held["status"]["phase"], held["spec"].get("volumeName", "")
 
 
-async def phase(s: Stage, name: str) -> str:
+async def phase(s: ControllerHarness, name: str) -> str:
     return str((await s.client.get(PERSISTENTVOLUMES, name))["status"]["phase"])
 
 
-async def play_provisioner(s: Stage, remove: Any = None) -> None:
+async def start_provisioner(s: ControllerHarness, remove: Any = None) -> None:
     def make() -> VolumeProvisioner:
         return VolumeProvisioner(s.client, s.informers, s.recorder, base_path=BASE, remove_directory=remove)
 
@@ -83,8 +83,8 @@ async def play_provisioner(s: Stage, remove: Any = None) -> None:
 
 
 async def test_a_claim_gets_the_smallest_volume_that_is_large_enough() -> None:
-    async with stage() as s:
-        await s.play(VolumeBinder)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(VolumeBinder)
         for name, size in (("small", "500Mi"), ("large", "5Gi"), ("middle", "2Gi")):
             await s.client.create(PERSISTENTVOLUMES, volume(name, size))
         await s.settle()
@@ -107,8 +107,8 @@ async def test_a_claim_gets_the_smallest_volume_that_is_large_enough() -> None:
     ids=lambda spec: next(iter(spec)),
 )
 async def test_an_unsuitable_volume_is_not_bound(spec: Object) -> None:
-    async with stage() as s:
-        await s.play(VolumeBinder)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(VolumeBinder)
         await s.client.create(PERSISTENTVOLUMES, volume("one", labels={"tier": "silver"}))
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim(**spec))
         await s.settle()
@@ -116,8 +116,8 @@ async def test_an_unsuitable_volume_is_not_bound(spec: Object) -> None:
 
 
 async def test_a_claim_that_names_a_volume_waits_for_it() -> None:
-    async with stage() as s:
-        await s.play(VolumeBinder)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(VolumeBinder)
         await s.client.create(PERSISTENTVOLUMES, volume("other"))
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeName="mine"))
         await s.settle()
@@ -128,8 +128,8 @@ async def test_a_claim_that_names_a_volume_waits_for_it() -> None:
 
 
 async def test_of_two_claims_for_one_volume_one_is_bound() -> None:
-    async with stage() as s:
-        await s.play(VolumeBinder)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(VolumeBinder)
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim("one"))
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim("two"))
         await s.client.create(PERSISTENTVOLUMES, volume("only"))
@@ -138,8 +138,8 @@ async def test_of_two_claims_for_one_volume_one_is_bound() -> None:
 
 
 async def test_a_reserved_volume_is_for_its_claim_alone() -> None:
-    async with stage() as s:
-        await s.play(VolumeBinder)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(VolumeBinder)
         reserved = volume("reserved", claimRef={"namespace": "default", "name": "data"})
         await s.client.create(PERSISTENTVOLUMES, reserved)
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim("stranger"))
@@ -151,8 +151,8 @@ async def test_a_reserved_volume_is_for_its_claim_alone() -> None:
 
 
 async def test_a_retained_volume_is_released_and_not_bound_again() -> None:
-    async with stage() as s:
-        await s.play(VolumeBinder)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(VolumeBinder)
         await s.client.create(PERSISTENTVOLUMES, volume("kept"))
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim())
         await s.settle()
@@ -165,8 +165,8 @@ async def test_a_retained_volume_is_released_and_not_bound_again() -> None:
 
 
 async def test_a_claim_whose_volume_is_deleted_is_lost() -> None:
-    async with stage() as s:
-        await s.play(VolumeBinder)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(VolumeBinder)
         await s.client.create(PERSISTENTVOLUMES, volume("doomed"))
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim())
         await s.settle()
@@ -176,8 +176,8 @@ async def test_a_claim_whose_volume_is_deleted_is_lost() -> None:
 
 
 async def test_a_volume_without_a_deleter_fails() -> None:
-    async with stage() as s:
-        await s.play(VolumeBinder)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(VolumeBinder)
         await s.client.create(PERSISTENTVOLUMES, volume("odd", persistentVolumeReclaimPolicy="Delete"))
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim())
         await s.settle()
@@ -192,10 +192,10 @@ async def test_a_local_claim_gets_a_directory_that_is_removed_with_it() -> None:
     async def remove(path: str) -> None:
         removed.append(path)
 
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.client.create(STORAGECLASSES, default_class())
-        await s.play(VolumeBinder)
-        await play_provisioner(s, remove)
+        await s.start_controller(VolumeBinder)
+        await start_provisioner(s, remove)
         made = await s.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
         await s.settle()
         name = f"pvc-{made['metadata']['uid']}"
@@ -213,10 +213,10 @@ async def test_a_directory_that_cannot_be_removed_keeps_its_volume() -> None:
     async def remove(path: str) -> None:
         raise OSError("busy")
 
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.client.create(STORAGECLASSES, default_class())
-        await s.play(VolumeBinder)
-        await play_provisioner(s, remove)
+        await s.start_controller(VolumeBinder)
+        await start_provisioner(s, remove)
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
         await s.settle()
         await s.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
@@ -225,12 +225,12 @@ async def test_a_directory_that_cannot_be_removed_keeps_its_volume() -> None:
 
 
 async def test_wait_for_first_consumer_provisions_on_the_pods_node() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.client.create(STORAGECLASSES, {**default_class(), "volumeBindingMode": "WaitForFirstConsumer"})
         for name in ("n1", "n2"):
             await s.client.create(NODES, node(name))
-        await s.play(VolumeBinder)
-        await play_provisioner(s)
+        await s.start_controller(VolumeBinder)
+        await start_provisioner(s)
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
         await s.settle()
         assert await bound(s) == ("Pending", "")
@@ -242,7 +242,7 @@ async def test_wait_for_first_consumer_provisions_on_the_pods_node() -> None:
 
 
 async def test_the_node_selected_by_the_scheduler_decides_the_volume() -> None:
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         await s.client.create(STORAGECLASSES, {**default_class(), "volumeBindingMode": "WaitForFirstConsumer"})
         for name in ("n1", "n2"):
             await s.client.create(NODES, node(name))
@@ -250,7 +250,7 @@ async def test_the_node_selected_by_the_scheduler_decides_the_volume() -> None:
             affinity = {"required": {"nodeSelectorTerms": [term]}}
             local = volume(f"on-{name}", nodeAffinity=affinity, storageClassName="standard")
             await s.client.create(PERSISTENTVOLUMES, local)
-        await s.play(VolumeBinder)
+        await s.start_controller(VolumeBinder)
         made = claim(storageClassName="standard")
         made["metadata"]["annotations"] = {"volume.kubernetes.io/selected-node": "n2"}
         await s.client.create(PERSISTENTVOLUMECLAIMS, made)
@@ -259,8 +259,8 @@ async def test_the_node_selected_by_the_scheduler_decides_the_volume() -> None:
 
 
 async def test_a_claim_in_use_is_kept_until_its_pod_is_deleted() -> None:
-    async with stage() as s:
-        await s.play(ClaimProtection)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(ClaimProtection)
         protected = claim()
         protected["metadata"]["finalizers"] = [CLAIM_FINALIZER]
         await s.client.create(PERSISTENTVOLUMECLAIMS, protected)
@@ -275,9 +275,9 @@ async def test_a_claim_in_use_is_kept_until_its_pod_is_deleted() -> None:
 
 
 async def test_a_bound_volume_is_kept_until_its_claim_is_deleted() -> None:
-    async with stage() as s:
-        await s.play(VolumeBinder)
-        await s.play(VolumeProtection)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(VolumeBinder)
+        await s.start_controller(VolumeProtection)
         protected = volume("v")
         protected["metadata"]["finalizers"] = [VOLUME_FINALIZER]
         await s.client.create(PERSISTENTVOLUMES, protected)
@@ -292,8 +292,8 @@ async def test_a_bound_volume_is_kept_until_its_claim_is_deleted() -> None:
 
 
 async def test_a_volume_attributes_class_is_kept_until_no_claim_or_volume_names_it() -> None:
-    async with stage() as s:
-        await s.play(AttributesProtection)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(AttributesProtection)
         for name in ("free", "used"):
             metadata = {"name": name, "finalizers": [ATTRIBUTES_FINALIZER]}
             await s.client.create(VOLUMEATTRIBUTESCLASSES, {"metadata": metadata, "driverName": "csi.example.com"})
@@ -313,9 +313,9 @@ async def test_a_volume_attributes_class_is_kept_until_no_claim_or_volume_names_
 
 
 async def test_a_provisioned_volume_grows_with_its_claim() -> None:
-    async with stage() as s:
-        await s.play(VolumeBinder)
-        await play_provisioner(s)
+    async with ControllerHarness.start() as s:
+        await s.start_controller(VolumeBinder)
+        await start_provisioner(s)
         await s.client.create(STORAGECLASSES, default_class() | {"allowVolumeExpansion": True})
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
         await s.settle()

@@ -13,6 +13,7 @@ from typing import Any
 
 from orchestrator.daemon.datadir import DaemonRecord, read_record
 from orchestrator.daemon.ports import free_port
+from tests.polling import block_until
 
 COMMAND = (sys.executable, "-m", "orchestrator.cli.main")
 WAIT_SECONDS = 60.0
@@ -74,17 +75,12 @@ class Daemon:
 
     def wait(self, what: str, check: Any, seconds: float = WAIT_SECONDS) -> Any:
         """Poll ``check`` until it gives something true. Real processes are waited for, not simulated."""
-        deadline = time.monotonic() + seconds
-        last: Any = None
-        while time.monotonic() < deadline:
-            try:
-                last = check()
-                if last:
-                    return last
-            except (CommandFailed, OSError, KeyError, IndexError) as error:
-                last = error
-            time.sleep(0.1)
-        raise AssertionError(f"{what}: not within {seconds:.0f} s; last {last}\n{self.log()}")
+        transient_errors = (CommandFailed, OSError, KeyError, IndexError)
+        try:
+            return block_until(check, timeout_seconds=seconds, description=what, retry_on=transient_errors)
+        except AssertionError as error:
+            error.add_note(self.log())
+            raise
 
 
 class CommandFailed(AssertionError):

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import re
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -15,6 +13,7 @@ import pytest
 from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.machines import NEAR, Machine, machines
+from tests.polling import block_until
 
 pytestmark = pytest.mark.e2e
 BALANCER = f"{NEAR}.200"
@@ -50,16 +49,16 @@ spec: {type: LoadBalancer, selector: {app: near}, ports: [{port: 80, targetPort:
 """
 
 
-def eventually(check: Callable[[], str], wanted: str, seconds: float = 20.0) -> str:
-    """Poll a command until its output has ``wanted``."""
-    deadline, last = time.monotonic() + seconds, ""
-    while time.monotonic() < deadline:
-        with contextlib.suppress(CommandFailed):
-            last = check()
-            if wanted in last:
-                return last
-        time.sleep(0.1)
-    raise AssertionError(f"expected {wanted!r}, found {last!r}")
+def wait_for_output(command: Callable[[], str], text: str, seconds: float = 20.0) -> None:
+    """Repeat a command until its output contains ``text``."""
+
+    def check_output() -> bool:
+        output = command()
+        if text not in output:
+            raise LookupError(output)
+        return True
+
+    block_until(check_output, timeout_seconds=seconds, description=repr(text), retry_on=(CommandFailed, LookupError))
 
 
 def test_pods_of_two_machines_talk_and_the_server_reaches_both(tmp_path: Path) -> None:
@@ -83,7 +82,7 @@ def test_pods_of_two_machines_talk_and_the_server_reaches_both(tmp_path: Path) -
             podium("wait", "pod/near", "pod/far", "--for", "condition=Ready", "--timeout", "20s")
             for one, another in (("near", "far"), ("far", "near")):
                 get = ("exec", one, "--", "python3", "-c", f"import urllib.request as u; u.urlopen('http://{another}')")
-                eventually(lambda get=get: podium(*get) + "done", "done")
+                wait_for_output(lambda get=get: podium(*get) + "done", "done")
             for place in (f"{server.address}:30080", BALANCER):
                 get = f"import urllib.request as u; u.urlopen('http://{place}')"
                 for machine in (other, stranger):
@@ -116,13 +115,13 @@ def test_a_joined_machine_runs_static_pods_while_its_server_is_away(tmp_path: Pa
             server.podium(*up)
             command = podium("token", "create").split()[1:]
             other.podium(*command, "--runtime", "process", "--node-name", "other", *join, str(tmp_path / "first.yaml"))
-            eventually(lambda: podium("get", "nodes", "-l", "rack=b", "-o", "jsonpath={..taints}"), '"far"')
+            wait_for_output(lambda: podium("get", "nodes", "-l", "rack=b", "-o", "jsonpath={..taints}"), '"far"')
             stop(other, away)
             stop(server, home)
             other.podium("join", *join, str(tmp_path / "second.yaml"))
-            eventually((tmp_path / "log").read_text, "began")
+            wait_for_output((tmp_path / "log").read_text, "began")
             server.podium(*up)
-            eventually(lambda: podium("get", "pod", "agent-other"), "1/1", seconds=40)
+            wait_for_output(lambda: podium("get", "pod", "agent-other"), "1/1", seconds=40)
             assert podium("exec", "agent-other", "--", "echo", "here") == "here\n"
             assert (tmp_path / "log").read_text() == "began\n"
         finally:

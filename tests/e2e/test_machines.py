@@ -14,7 +14,7 @@ from typing import NamedTuple
 import pytest
 
 from tests.e2e.machines import Machine, machines
-from tests.e2e.test_join import SETTINGS, eventually, stop
+from tests.e2e.test_join import SETTINGS, stop, wait_for_output
 
 pytestmark = pytest.mark.prove
 POD = """
@@ -83,7 +83,7 @@ def elsewhere(pods: str) -> bool:
     return any("Running" in line and " second " not in line for line in pods.splitlines())
 
 
-class Stage(NamedTuple):
+class MachinesHarness(NamedTuple):
     """A server and the machines that have joined it, by the names of their nodes."""
 
     folder: Path
@@ -98,58 +98,58 @@ class Stage(NamedTuple):
 
 
 @contextmanager
-def joined(folder: Path, near: int, far: int, settings: str = SETTINGS) -> Iterator[Stage]:
+def joined(folder: Path, near: int, far: int, settings: str = SETTINGS) -> Iterator[MachinesHarness]:
     (folder / "settings.yaml").write_text(settings)
     config = ("-d", "--runtime", "process", "--config", str(folder / "settings.yaml"))
     with machines(near, far) as made:
-        stage = Stage(folder, dict(zip(NODES, made, strict=False)))
+        harness = MachinesHarness(folder, dict(zip(NODES, made, strict=False)))
         try:
-            for name, machine in stage.machines.items():
+            for name, machine in harness.machines.items():
                 place = ("--data-dir", str(folder / name), *config)
                 if name == "node-1":
                     machine.podium("up", "--listen", "0.0.0.0", *place)
                 else:
-                    machine.podium(*stage.podium("token", "create").split()[1:], "--node-name", name, *place)
-            yield stage
+                    machine.podium(*harness.podium("token", "create").split()[1:], "--node-name", name, *place)
+            yield harness
         finally:
-            for name, machine in reversed(stage.machines.items()):
+            for name, machine in reversed(harness.machines.items()):
                 stop(machine, folder / name)
 
 
 @pytest.mark.parametrize(("settings", "families"), [(SETTINGS, 1), (BOTH_FAMILIES, 2)], ids=["ipv4", "both"])
 def test_pods_of_three_machines_talk_as_policies_allow(tmp_path: Path, settings: str, families: int) -> None:
-    with joined(tmp_path, 2, 1, settings) as stage:
-        podium = stage.podium
-        stage.apply("".join(POD.format(node=node) for node in NODES))
+    with joined(tmp_path, 2, 1, settings) as harness:
+        podium = harness.podium
+        harness.apply("".join(POD.format(node=node) for node in NODES))
         podium("wait", *(f"pod/{node}" for node in NODES), "--for", "condition=Ready", "--timeout", "60s")
         for source, target in permutations(NODES, 2):
             addresses = addresses_of(podium, "pod", target, "{.status.podIPs[*].ip}")
             services = addresses_of(podium, "service", target, "{.spec.clusterIPs[*]}")
             assert len(addresses) == len(services) == families
             for place in (*(f"{address}:8080" for address in addresses), *services, target):
-                eventually(fetch(podium, source, f"http://{place}"), "answered")
-        stage.apply(POLICY)
+                wait_for_output(fetch(podium, source, f"http://{place}"), "answered")
+        harness.apply(POLICY)
         for place in (*addresses_of(podium, "service", "third", "{.spec.clusterIPs[*]}"), "third"):
-            eventually(fetch(podium, "node-1", f"http://{place}"), "silent")
+            wait_for_output(fetch(podium, "node-1", f"http://{place}"), "silent")
             assert "answered" in fetch(podium, "second", f"http://{place}")()
 
 
 def test_a_lost_machine_returns_and_a_deleted_one_leaves(tmp_path: Path) -> None:
-    with joined(tmp_path, 2, 0) as stage:
-        podium, second = stage.podium, stage.machines["second"]
+    with joined(tmp_path, 2, 0) as harness:
+        podium, second = harness.podium, harness.machines["second"]
 
         def pods() -> str:
             return podium("get", "pods", "-o", "wide")
 
-        stage.apply(MOVING)
-        eventually(pods, " second ")
+        harness.apply(MOVING)
+        wait_for_output(pods, " second ")
         second.unplug()
-        eventually(lambda: podium("get", "node", "second"), "NotReady", 180)
-        eventually(lambda: "moved" if elsewhere(pods()) else "", "moved", 60)
+        wait_for_output(lambda: podium("get", "node", "second"), "NotReady", 180)
+        wait_for_output(lambda: "moved" if elsewhere(pods()) else "", "moved", 60)
         second.plug_in()
-        eventually(lambda: podium("get", "node", "second").replace("NotReady", ""), "Ready", 60)
-        eventually(lambda: "" if "Terminating" in pods() else "ended", "ended", 60)
+        wait_for_output(lambda: podium("get", "node", "second").replace("NotReady", ""), "Ready", 60)
+        wait_for_output(lambda: "" if "Terminating" in pods() else "ended", "ended", 60)
         podium("delete", "node", "second")
         record = tmp_path / "second" / "daemon.json"
-        eventually(lambda: "" if record.exists() else "left", "left", 60)
+        wait_for_output(lambda: "" if record.exists() else "left", "left", 60)
         assert "second" not in podium("get", "nodes")

@@ -28,6 +28,7 @@ from orchestrator.client.kubeconfig import load
 from orchestrator.composition.pki import share
 from orchestrator.daemon import datadir
 from orchestrator.daemon.config import ClusterConfig, document
+from tests.polling import block_until, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
 
@@ -61,10 +62,11 @@ class Together:
             self._processes[member] = subprocess.Popen(command, stdout=log, stderr=log)
 
     def wait(self) -> None:
-        deadline = time.monotonic() + START_SECONDS
-        while not all(datadir.read_record(self.folder(member)) for member in self._processes):
-            assert time.monotonic() < deadline, f"three members are not up after {START_SECONDS} s"
-            time.sleep(0.1)
+        block_until(
+            lambda: all(datadir.read_record(self.folder(member)) for member in self._processes),
+            timeout_seconds=START_SECONDS,
+            description="the start of all members",
+        )
 
     def end(self, member: int, number: int) -> None:
         process = self._processes.pop(member)
@@ -143,14 +145,6 @@ def deployment(version: str) -> Object:
     }
 
 
-async def until(what: str, holds: Callable[[], Awaitable[bool]], seconds: float) -> float:
-    began = time.monotonic()
-    while not await holds():
-        assert time.monotonic() - began < seconds, f"{what}: not within {seconds} s"
-        await asyncio.sleep(0.1)
-    return time.monotonic() - began
-
-
 async def status(client: Patient) -> dict[str, Any]:
     found = await client.do(lambda one: one.get(DEPLOYMENTS, "web", "default"))
     state: dict[str, Any] = found.get("status") or {}
@@ -181,7 +175,12 @@ async def test_a_control_plane_is_killed_in_the_middle_of_a_rollout(together: To
         nodes = await client.do(lambda one: one.list(NODES))
         assert len(nodes.objects()) == 2
         await client.do(lambda one: one.create(DEPLOYMENTS, deployment("1"), "default"))
-        await until("the first rollout", lambda: rolled_out(client), ROLLOUT_SECONDS)
+        await wait_until(
+            lambda: rolled_out(client),
+            timeout_seconds=ROLLOUT_SECONDS,
+            interval_seconds=0.1,
+            description="the first rollout",
+        )
 
         await client.do(lambda one: one.apply(DEPLOYMENTS, deployment("2")))
 
@@ -189,11 +188,18 @@ async def test_a_control_plane_is_killed_in_the_middle_of_a_rollout(together: To
             updated: int = (await status(client)).get("updatedReplicas", 0)
             return 2 <= updated < REPLICAS
 
-        await until("a part of the second rollout", half, ROLLOUT_SECONDS)
+        await wait_until(
+            half, timeout_seconds=ROLLOUT_SECONDS, interval_seconds=0.1, description="a part of the second rollout"
+        )
         together.end(victim, signal.SIGKILL)
         assert not await rolled_out(client)
         assert client.moved, "the first server is gone, and another was asked"
-        await until("the rest of the second rollout", lambda: rolled_out(client), ROLLOUT_SECONDS)
+        await wait_until(
+            lambda: rolled_out(client),
+            timeout_seconds=ROLLOUT_SECONDS,
+            interval_seconds=0.1,
+            description="the rest of the second rollout",
+        )
         assert await holder(client) not in (victim, 0)
 
 

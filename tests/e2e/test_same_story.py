@@ -50,7 +50,7 @@ def of_container(status: dict[str, Any]) -> str:
     return f"{status['name']}: {' '.join(filter(None, words))}, restarts {status['restartCount']}, {started}, {ready}"
 
 
-def until(story: Story, states: list[str]) -> list[str]:
+def truncate_states(story: Story, states: list[str]) -> list[str]:
     """The different states up to the story's last one; all, if that is not among them."""
     distinct = list(dict.fromkeys(states))
     return distinct[: next((at + 1 for at, one in enumerate(distinct) if story.until in one), None)]
@@ -73,7 +73,7 @@ async def simulate() -> States:
         for one in STORIES:
             with cluster._passing():
                 history = await cluster.api.ask(ReadHistory(MASTERS, PODS.target("default", one.name), 200))
-            found[one.name] = until(one, [state(version.object) for version in history.versions])
+            found[one.name] = truncate_states(one, [state(version.object) for version in history.versions])
         return found
 
 
@@ -97,7 +97,9 @@ def real(newest_kubectl: Path, tmp_path_factory: pytest.TempPathFactory) -> Iter
 
 def states_of(daemon: Daemon, story: Story) -> list[str]:
     path = f"/podium/v1/history?limit=200&path=/api/v1/namespaces/default/pods/{story.name}"
-    return until(story, [state(one["object"]) for one in json.loads(daemon.kubectl("get", "--raw", path))["versions"]])
+    return truncate_states(
+        story, [state(one["object"]) for one in json.loads(daemon.kubectl("get", "--raw", path))["versions"]]
+    )
 
 
 @pytest.mark.parametrize("story", STORIES, ids=lambda one: one.name)

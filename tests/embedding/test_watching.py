@@ -11,7 +11,7 @@ from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.reflector import Query
 from orchestrator.embedding.watching import watch
 from orchestrator.store.protocol import Refusal
-from tests.controllers.stage import stage
+from tests.controllers.harness import ControllerHarness
 
 ALL = Query(CONFIGMAPS)
 
@@ -21,13 +21,13 @@ def config(name: str) -> Object:
 
 
 async def test_an_iterator_that_lags_gets_each_change_once_and_the_watch_resumes_when_it_has_caught_up() -> None:
-    async with stage() as s:
-        changes = watch(s.system, s.client, ALL, s.api.revision)
+    async with ControllerHarness.start() as s:
+        changes = watch(s.system, s.client, ALL, s.fake_api.revision)
         await s.client.create(CONFIGMAPS, config("c0"))
         seen = [(await anext(changes)).object.metadata.name]
         for number in range(1, 5):
             await s.client.create(CONFIGMAPS, config(f"c{number}"))
-        s.api.end_watches(Refusal.SLOW)
+        s.fake_api.end_watches(Refusal.SLOW)
         await s.settle(200.0)
         await s.client.create(CONFIGMAPS, config("c5"))
         seen += [(await anext(changes)).object.metadata.name for _ in range(5)]
@@ -37,21 +37,21 @@ async def test_an_iterator_that_lags_gets_each_change_once_and_the_watch_resumes
 
 @pytest.mark.parametrize("reason", [Refusal.STOPPED, Refusal.COMPACTED])
 async def test_changes_that_are_no_longer_kept_are_an_error_and_not_skipped(reason: Refusal) -> None:
-    async with stage() as s:
-        changes = watch(s.system, s.client, ALL, s.api.revision)
+    async with ControllerHarness.start() as s:
+        changes = watch(s.system, s.client, ALL, s.fake_api.revision)
         await s.client.create(CONFIGMAPS, config("one"))
         await anext(changes)
-        s.api.end_watches(reason)
+        s.fake_api.end_watches(reason)
         await s.client.create(CONFIGMAPS, config("two"))
-        s.api.forget_history()
+        s.fake_api.forget_history()
         with pytest.raises(StatusError) as refused:
             await anext(changes)
         assert refused.value.code == 410
 
 
 async def test_an_iterator_does_not_outwait_its_actor() -> None:
-    async with stage() as s:
-        changes = watch(s.system, s.client, ALL, s.api.revision)
+    async with ControllerHarness.start() as s:
+        changes = watch(s.system, s.client, ALL, s.fake_api.revision)
         await s.client.create(CONFIGMAPS, config("one"))
         await anext(changes)
         s.system.kill(next(path for path in s.system.cells if "follower" in path))

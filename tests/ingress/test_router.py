@@ -11,12 +11,12 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import INGRESSCLASSES
 from orchestrator.client.recorder import Recorder
 from orchestrator.ingress.router import CLASS, DEFAULT, Router
-from tests.controllers.served import served
+from tests.controllers.control_plane import start_control_plane
 
 
 @pytest.mark.parametrize(("other", "own"), [("false", "true"), ("true", "false")])
 async def test_the_class_is_the_default_unless_another_one_is(other: str, own: str) -> None:
-    async with served() as s:
+    async with start_control_plane() as s:
 
         async def spawn(factory: Callable[[], Any], name: str) -> Ref[Any]:
             return await s.system.spawn(child(factory), name=name)

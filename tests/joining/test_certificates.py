@@ -17,16 +17,16 @@ from orchestrator.client.protocol import Identity
 from orchestrator.joining.certificates import decision, new_certificate
 from orchestrator.joining.errors import JoinError
 from orchestrator.joining.renewal import Renewal, renewal_time
-from tests.controllers.served import Served, served
+from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 NOW = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
 CA = make_ca(NOW)
 JOINER = Identity("system:bootstrap:abcdef", ("system:bootstrappers", JOINING, "system:authenticated"), remote=True)
 NODE = Identity("system:node:other", ("system:nodes", "system:authenticated"), remote=True)
-signed = partial(served, "certificate-signing", sign=partial(sign_spec, CA), kubelet_of=kubelet_of)
+signed = partial(start_control_plane, "certificate-signing", sign=partial(sign_spec, CA), kubelet_of=kubelet_of)
 
 
-async def permit(s: Served, *, approved: bool = True) -> None:
+async def permit(s: ControlPlaneHarness, *, approved: bool = True) -> None:
     for path, obj in needed_objects():
         if obj["metadata"]["name"] == "podium:joining-nodes-approved" and not approved:
             continue

@@ -23,6 +23,7 @@ from orchestrator.kubelet.runtime.runtime import (
     SandboxConfig,
     State,
 )
+from tests.polling import wait_until
 
 UID = "aaaaaaaa-0000-4000-8000-000000000001"
 OTHER = "aaaaaaaa-0000-4000-8000-000000000002"
@@ -62,12 +63,11 @@ async def find(kit: Kit, container_id: str, uid: str = UID) -> Container:
 
 
 async def wait_for(kit: Kit, container_id: str, state: State) -> Container:
-    async with asyncio.timeout(WAIT_SECONDS):
-        while True:
-            found = await find(kit, container_id)
-            if found.state is state:
-                return found
-            await asyncio.sleep(0.02)
+    async def find_in_state() -> Container | None:
+        container = await find(kit, container_id)
+        return container if container.state is state else None
+
+    return await wait_until(find_in_state, timeout_seconds=WAIT_SECONDS, description=f"{container_id} is {state}")
 
 
 async def text(kit: Kit, container_id: str, options: LogOptions) -> bytes:

@@ -2,31 +2,20 @@
 
 from __future__ import annotations
 
-import random
 from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
 
-from actors import LoopClock, System
 from actors.testing import Probe
-from orchestrator.client.client import Client
-from orchestrator.client.fake import FakeApi
 from orchestrator.client.kinds import LEASES, NODES, PODS
-from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.node import STDOUT, Finished, OpenLog, Output
 from orchestrator.client.node_usage import NodeStats, Termination
-from orchestrator.client.protocol import Identity
-from orchestrator.client.recorder import Recorder
-from orchestrator.kubelet.heartbeats import Heartbeats
-from orchestrator.kubelet.kubelet import Kubelet
-from orchestrator.kubelet.materials import BareMaterials
 from orchestrator.kubelet.messages import StopPods
-from orchestrator.kubelet.node import LEASE_NAMESPACE, NodeConfig
-from orchestrator.kubelet.prober import SimulatedProber
-from orchestrator.kubelet.registrations import Registrations
+from orchestrator.kubelet.node import LEASE_NAMESPACE
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
-from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from tests.kubelet.harness import KubeletHarness
 from tests.kubelet.pods import container, manifest
 
 
@@ -40,30 +29,10 @@ class CountingRuntime(SimulatedRuntime):
         return super().healthy(container_id, readiness=readiness, path=path)
 
 
-class Node:
-    """One node with its API server, and helpers for assertions."""
+class PodLifecycleHarness(KubeletHarness):
+    """A node with helpers that create one pod and read its status."""
 
-    def __init__(self, system: System) -> None:
-        self.system = system
-        self.clock = LoopClock()
-        self.api = FakeApi()
-        self.client: Client
-        self.runtime: CountingRuntime
-        self.world: SimulatedWorld
-        self.kubelet: Any
-
-    async def start(self, *rules: Rule) -> Node:
-        api = await self.system.spawn(lambda: self.api, name="api")
-        self.client = Client(MailboxTransport(api, Identity("system:node:node-1", ("system:nodes",))))
-        self.world = SimulatedWorld(self.clock, random.Random(1), Behaviours(rules))
-        self.runtime = runtime = CountingRuntime(self.world)
-        prober = SimulatedProber(runtime)
-        shared = (Recorder(None), Registrations(), Heartbeats(self.clock))
-        self.kubelet = await self.system.spawn(
-            lambda: Kubelet(self.client, NodeConfig("node-1"), runtime, prober, BareMaterials(), *shared),
-            name="kubelet",
-        )
-        return self
+    RUNTIME = CountingRuntime
 
     async def create(self, *containers: dict[str, Any], **spec: Any) -> dict[str, Any]:
         return await self.client.create(PODS, manifest(*containers, **spec))
@@ -74,23 +43,21 @@ class Node:
         return status
 
     def writes(self) -> int:
-        return self.api.requests.get("patch pods/status", 0)
+        return self.fake_api.requests.get("patch pods/status", 0)
 
 
 @pytest.fixture
-async def node() -> AsyncIterator[Node]:
-    async with System(seed=1) as system:
-        node = Node(system)
-        yield node
-    node.world.close()
+async def node() -> AsyncIterator[PodLifecycleHarness]:
+    async with PodLifecycleHarness.start() as harness:
+        yield harness
 
 
 def ready(status: dict[str, Any]) -> str:
     return str(next(one["status"] for one in status["conditions"] if one["type"] == "Ready"))
 
 
-async def test_it_registers_its_node_and_renews_its_lease(node: Node) -> None:
-    await node.start()
+async def test_it_registers_its_node_and_renews_its_lease(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet()
     await node.clock.sleep(1.0)
     held = await node.client.get(NODES, "node-1")
     assert held["metadata"]["labels"]["kubernetes.io/hostname"] == "node-1"
@@ -100,15 +67,15 @@ async def test_it_registers_its_node_and_renews_its_lease(node: Node) -> None:
     assert (await node.client.get(LEASES, "node-1", LEASE_NAMESPACE))["spec"]["renewTime"] > before
 
 
-async def test_a_pod_becomes_ready_with_one_status_write(node: Node) -> None:
-    await node.start()
+async def test_a_pod_becomes_ready_with_one_status_write(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet()
     await node.create()
     status = await node.status()
     assert (status["phase"], ready(status), node.writes()) == ("Running", "True", 1)
 
 
-async def test_a_restarted_kubelet_runs_pods_created_meanwhile(node: Node) -> None:
-    await node.start()
+async def test_a_restarted_kubelet_runs_pods_created_meanwhile(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet()
     await node.create()
     assert node.system.kill("kubelet")
     await node.client.create(PODS, manifest(name="late"))
@@ -117,8 +84,8 @@ async def test_a_restarted_kubelet_runs_pods_created_meanwhile(node: Node) -> No
     assert len(await node.runtime.pods()) == 2
 
 
-async def test_a_restarted_kubelet_adopts_running_containers(node: Node) -> None:
-    await node.start()
+async def test_a_restarted_kubelet_adopts_running_containers(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet()
     await node.create(container(readinessProbe={"tcpSocket": {"port": 80}}))
     before = await node.status()
     assert node.system.kill("kubelet")
@@ -128,8 +95,8 @@ async def test_a_restarted_kubelet_adopts_running_containers(node: Node) -> None
     assert after["conditions"] == before["conditions"]
 
 
-async def test_a_crashing_container_backs_off(node: Node) -> None:
-    await node.start(Rule(Behaviour(run_seconds=1.0, exit_code=1), image="crash*"))
+async def test_a_crashing_container_backs_off(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(run_seconds=1.0, exit_code=1), image="crash*"))
     await node.create(container(image="crash:1"))
     status = (await node.status(after=3.0))["containerStatuses"][0]
     assert (status["restartCount"], status["state"]["waiting"]["reason"]) == (1, "CrashLoopBackOff")
@@ -137,15 +104,15 @@ async def test_a_crashing_container_backs_off(node: Node) -> None:
     assert status["restartCount"] == 2
 
 
-async def test_every_end_of_a_container_is_counted_once(node: Node) -> None:
-    await node.start(Rule(Behaviour(run_seconds=1.0, exit_code=3), image="crash*"))
+async def test_every_end_of_a_container_is_counted_once(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(run_seconds=1.0, exit_code=3), image="crash*"))
     await node.create(container(image="crash:1"))
     await node.clock.sleep(4.0)
     assert (await node.kubelet.ask(NodeStats())).terminations == ((Termination("container", 3, "Error"), 2),)
 
 
-async def test_a_restarted_kubelet_does_not_count_what_had_ended_before(node: Node) -> None:
-    await node.start(Rule(Behaviour(run_seconds=1.0), image="job*"))
+async def test_a_restarted_kubelet_does_not_count_what_had_ended_before(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(run_seconds=1.0), image="job*"))
     await node.create(container(image="job:1"), restartPolicy="Never")
     await node.clock.sleep(3.0)
     assert (await node.kubelet.ask(NodeStats())).terminations == ((Termination("container", 0, "Completed"), 1),)
@@ -154,8 +121,8 @@ async def test_a_restarted_kubelet_does_not_count_what_had_ended_before(node: No
     assert (await node.kubelet.ask(NodeStats())).terminations == ()
 
 
-async def test_a_missing_image_shows_its_error_and_then_its_back_off(node: Node) -> None:
-    await node.start()
+async def test_a_missing_image_shows_its_error_and_then_its_back_off(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet()
     await node.create(container(image="foo:non-existent"))
     reasons = [
         (await node.status(after=after))["containerStatuses"][0]["state"]["waiting"]["reason"] for after in (0.2, 3.0)
@@ -163,42 +130,42 @@ async def test_a_missing_image_shows_its_error_and_then_its_back_off(node: Node)
     assert reasons == ["ErrImagePull", "ImagePullBackOff"]
 
 
-async def test_an_unready_container_becomes_ready_when_its_probe_passes(node: Node) -> None:
-    await node.start(Rule(Behaviour(ready_after_seconds=4.0)))
+async def test_an_unready_container_becomes_ready_when_its_probe_passes(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(ready_after_seconds=4.0)))
     await node.create(container(readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1}))
     assert ready(await node.status(after=2.0)) == "False"
     assert ready(await node.status(after=3.5)) == "True"
 
 
-async def test_a_container_that_fails_its_liveness_probe_is_restarted(node: Node) -> None:
-    await node.start(Rule(Behaviour(healthy_seconds=5.0)))
+async def test_a_container_that_fails_its_liveness_probe_is_restarted(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(healthy_seconds=5.0)))
     await node.create(container(livenessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1, "failureThreshold": 2}))
     status = (await node.status(after=9.0))["containerStatuses"][0]
     assert status["restartCount"] == 1
 
 
-async def test_a_start_delay_is_seen_as_pending(node: Node) -> None:
-    await node.start(Rule(Behaviour(start_seconds=5.0)))
+async def test_a_start_delay_is_seen_as_pending(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(start_seconds=5.0)))
     await node.create()
     assert (await node.status(after=1.0))["phase"] == "Pending"
     assert (await node.status(after=5.0))["phase"] == "Running"
 
 
-async def test_a_pod_of_a_job_completes(node: Node) -> None:
-    await node.start(Rule(Behaviour(run_seconds=2.0), image="task"))
+async def test_a_pod_of_a_job_completes(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(run_seconds=2.0), image="task"))
     await node.create(container(image="task"), restartPolicy="Never")
     assert (await node.status(after=3.0))["phase"] == "Succeeded"
 
 
-async def test_an_active_deadline_fails_the_pod(node: Node) -> None:
-    await node.start()
+async def test_an_active_deadline_fails_the_pod(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet()
     await node.create(activeDeadlineSeconds=10)
     status = await node.status(after=11.0)
     assert (status["phase"], status["reason"]) == ("Failed", "DeadlineExceeded")
 
 
-async def test_a_deleted_pod_has_its_grace_period_and_is_then_removed(node: Node) -> None:
-    await node.start(Rule(Behaviour(stop_seconds=3.0)))
+async def test_a_deleted_pod_has_its_grace_period_and_is_then_removed(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(stop_seconds=3.0)))
     obj = manifest()
     obj["metadata"]["finalizers"] = ["example.com/wait"]
     await node.client.create(PODS, obj)
@@ -212,8 +179,8 @@ async def test_a_deleted_pod_has_its_grace_period_and_is_then_removed(node: Node
     assert status["phase"] == "Succeeded"
 
 
-async def test_a_deleted_pod_says_until_its_end_whether_it_serves(node: Node) -> None:
-    await node.start(Rule(Behaviour(stop_seconds=20.0)))
+async def test_a_deleted_pod_says_until_its_end_whether_it_serves(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(stop_seconds=20.0)))
     probe = {"tcpSocket": {"port": 80}, "periodSeconds": 1, "failureThreshold": 1}
     obj = manifest(container(readinessProbe=probe, livenessProbe=probe))
     obj["metadata"]["finalizers"] = ["example.com/wait"]
@@ -226,8 +193,8 @@ async def test_a_deleted_pod_says_until_its_end_whether_it_serves(node: Node) ->
     assert (ready(status), status["containerStatuses"][0]["restartCount"]) == ("False", 0)
 
 
-async def test_a_pod_that_ignores_its_stop_signal_is_killed_after_the_grace_period(node: Node) -> None:
-    await node.start(Rule(Behaviour(stop_seconds=300.0)))
+async def test_a_pod_that_ignores_its_stop_signal_is_killed_after_the_grace_period(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(stop_seconds=300.0)))
     obj = manifest(terminationGracePeriodSeconds=5)
     obj["metadata"]["finalizers"] = ["example.com/wait"]
     await node.client.create(PODS, obj)
@@ -237,8 +204,8 @@ async def test_a_pod_that_ignores_its_stop_signal_is_killed_after_the_grace_peri
     assert status["containerStatuses"][0]["state"]["terminated"]["exitCode"] == 137
 
 
-async def test_a_node_that_stops_gives_each_pod_its_hook_and_grace_period(node: Node) -> None:
-    await node.start(Rule(Behaviour(stop_seconds=3.0)))
+async def test_a_node_that_stops_gives_each_pod_its_hook_and_grace_period(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(stop_seconds=3.0)))
     hook = {"preStop": {"sleep": {"seconds": 4}}}
     await node.create(container(lifecycle=hook))
     before = await node.status()
@@ -255,9 +222,9 @@ async def test_a_node_that_stops_gives_each_pod_its_hook_and_grace_period(node: 
 
 @pytest.mark.parametrize(("limits", "expected"), [((5,), 5.0), ((60,), 20.0), ((60, 2), 3.0)])
 async def test_a_node_that_stops_kills_what_still_runs_at_the_earliest_deadline(
-    node: Node, limits: tuple[int, ...], expected: float
+    node: PodLifecycleHarness, limits: tuple[int, ...], expected: float
 ) -> None:
-    await node.start(Rule(Behaviour(stop_seconds=300.0)))
+    await node.start_kubelet(Rule(Behaviour(stop_seconds=300.0)))
     await node.create(terminationGracePeriodSeconds=20)
     await node.clock.sleep(1.0)
     began = node.clock.monotonic()
@@ -269,8 +236,8 @@ async def test_a_node_that_stops_kills_what_still_runs_at_the_earliest_deadline(
     assert node.clock.monotonic() - began == pytest.approx(expected, abs=0.2)
 
 
-async def test_a_pod_without_an_api_object_is_removed(node: Node) -> None:
-    await node.start()
+async def test_a_pod_without_an_api_object_is_removed(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet()
     await node.create()
     await node.clock.sleep(1.0)
     await node.client.delete(PODS, "web", "default")
@@ -278,8 +245,8 @@ async def test_a_pod_without_an_api_object_is_removed(node: Node) -> None:
     assert await node.runtime.pods() == []
 
 
-async def test_a_pod_with_a_used_host_port_fails(node: Node) -> None:
-    await node.start()
+async def test_a_pod_with_a_used_host_port_fails(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet()
     port = container(ports=[{"containerPort": 80, "hostPort": 8080}])
     await node.create(port)
     await node.clock.sleep(2.0)
@@ -289,8 +256,8 @@ async def test_a_pod_with_a_used_host_port_fails(node: Node) -> None:
     assert (status["phase"], status["reason"]) == ("Failed", "NodePorts")
 
 
-async def test_a_pod_that_names_the_node_must_fit_it(node: Node) -> None:
-    await node.start()
+async def test_a_pod_that_names_the_node_must_fit_it(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet()
     await node.create(container(resources={"requests": {"cpu": "1000"}}))
     status = await node.status()
     assert (status["phase"], status["reason"]) == ("Failed", "OutOfcpu")
@@ -299,8 +266,8 @@ async def test_a_pod_that_names_the_node_must_fit_it(node: Node) -> None:
     assert (status["phase"], status["reason"]) == ("Failed", "PodOSNotSupported")
 
 
-async def test_each_of_many_pods_has_one_status_write(node: Node) -> None:
-    await node.start()
+async def test_each_of_many_pods_has_one_status_write(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet()
     for number in range(20):
         await node.client.create(PODS, manifest(name=f"web-{number}"))
     await node.clock.sleep(1.0)
@@ -309,16 +276,16 @@ async def test_each_of_many_pods_has_one_status_write(node: Node) -> None:
     assert phases == {"Running"}
 
 
-async def test_a_kubelet_reports_resource_usage(node: Node) -> None:
-    await node.start(Rule(Behaviour(cpu_millis=100.0, memory_bytes=1000)))
+async def test_a_kubelet_reports_resource_usage(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(cpu_millis=100.0, memory_bytes=1000)))
     await node.create()
     await node.clock.sleep(10.0)
     usage = await node.kubelet.ask(NodeStats())
     assert (usage.node, usage.memory_bytes, usage.pods[0].name) == ("node-1", 1000, "web")
 
 
-async def test_a_log_is_streamed_to_the_subscriber(node: Node) -> None:
-    await node.start(Rule(Behaviour(log_lines=("one", "two"))))
+async def test_a_log_is_streamed_to_the_subscriber(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(log_lines=("one", "two"))))
     pod = await node.create()
     await node.clock.sleep(1.0)
     probe = await Probe.spawn(node.system)
@@ -327,8 +294,8 @@ async def test_a_log_is_streamed_to_the_subscriber(node: Node) -> None:
     assert await probe.get(Finished) == Finished()
 
 
-async def test_a_simulated_pod_that_stays_healthy_is_rarely_probed(node: Node) -> None:
-    await node.start()
+async def test_a_simulated_pod_that_stays_healthy_is_rarely_probed(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet()
     await node.create(container(readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1}))
     assert ready(await node.status()) == "True"
     asked = node.runtime.asked
@@ -336,8 +303,8 @@ async def test_a_simulated_pod_that_stays_healthy_is_rarely_probed(node: Node) -
     assert node.runtime.asked - asked <= 1
 
 
-async def test_new_behaviours_apply_to_healthy_pods(node: Node) -> None:
-    await node.start()
+async def test_new_behaviours_apply_to_healthy_pods(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet()
     await node.create(container(readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1, "failureThreshold": 1}))
     assert ready(await node.status()) == "True"
     node.world.behaviours = Behaviours((Rule(Behaviour(ready=False)),))
@@ -346,8 +313,8 @@ async def test_new_behaviours_apply_to_healthy_pods(node: Node) -> None:
     assert ready(await node.status(after=2.0)) == "True"
 
 
-async def test_a_flapping_container_is_probed_when_it_changes(node: Node) -> None:
-    await node.start(Rule(Behaviour(flapping=(60.0, 30.0))))
+async def test_a_flapping_container_is_probed_when_it_changes(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(flapping=(60.0, 30.0))))
     await node.create(container(readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1, "failureThreshold": 1}))
     assert ready(await node.status()) == "True"
     assert ready(await node.status(after=62.0)) == "False"

@@ -3,32 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-import random
 from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
-from actors import LoopClock, System
-from orchestrator.client.client import Client
-from orchestrator.client.fake import FakeApi
 from orchestrator.client.kinds import NODES, PODS
-from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.node_usage import Disk, MachineUsage
-from orchestrator.client.protocol import Identity
-from orchestrator.client.recorder import Recorder
 from orchestrator.daemon.kubelet_settings import settings_of
-from orchestrator.kubelet.heartbeats import Heartbeats
-from orchestrator.kubelet.kubelet import REFRESH_SECONDS, Kubelet
+from orchestrator.kubelet.kubelet import REFRESH_SECONDS
 from orchestrator.kubelet.materials import BareMaterials
 from orchestrator.kubelet.node import NodeConfig
-from orchestrator.kubelet.prober import SimulatedProber
-from orchestrator.kubelet.registrations import Registrations
-from orchestrator.kubelet.runtime.behaviour import Behaviours
 from orchestrator.kubelet.runtime.runtime import ContainerFigures, PodFigures, RuntimePod, State
-from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 from orchestrator.kubelet.settings import CRITICAL_PRIORITY
+from tests.kubelet.harness import KubeletHarness
 from tests.kubelet.pods import container, manifest
 
 MIB = 1024**2
@@ -70,10 +60,8 @@ class RealMaterials(BareMaterials):
     refreshes = True
 
 
-class Node:
-    def __init__(self, client: Client, runtime: SmallMachine) -> None:
-        self.client = client
-        self.runtime = runtime
+class EvictionHarness(KubeletHarness):
+    RUNTIME = SmallMachine
 
     async def run(self, **pods: tuple[int, dict[str, Any]]) -> None:
         """Pods by name, with what they use in MiB and their specs."""
@@ -99,27 +87,19 @@ class Node:
 
 
 @pytest.fixture
-async def node(request: pytest.FixtureRequest) -> AsyncIterator[Node]:
+async def node(request: pytest.FixtureRequest) -> AsyncIterator[EvictionHarness]:
     """Its parameter is the section ``kubelet`` of a configuration file."""
     config = NodeConfig("node-1", settings=settings_of(getattr(request, "param", {})))
-    async with System(seed=1) as system:
-        clock = LoopClock()
-        api = await system.spawn(FakeApi, name="api")
-        client = Client(MailboxTransport(api, Identity("system:node:node-1", ("system:nodes",))))
-        world = SimulatedWorld(clock, random.Random(1), Behaviours(()))
-        runtime = SmallMachine(world)
-        shared = (Recorder(None), Registrations(), Heartbeats(clock))
-        prober = SimulatedProber(runtime)
-        await system.spawn(lambda: Kubelet(client, config, runtime, prober, RealMaterials(), *shared), name="kubelet")
-        yield Node(client, runtime)
-    world.close()
+    async with EvictionHarness.start() as harness:
+        await harness.start_kubelet(config=config, materials=RealMaterials())
+        yield harness
 
 
 def requesting(memory: str) -> dict[str, Any]:
     return {"containers": [container(resources={"requests": {"memory": memory}})]}
 
 
-async def test_the_pod_furthest_above_its_request_is_evicted_first(node: Node) -> None:
+async def test_the_pod_furthest_above_its_request_is_evicted_first(node: EvictionHarness) -> None:
     await node.run(modest=(900, requesting("1000Mi")), greedy=(500, requesting("100Mi")), small=(50, {}))
     assert await node.evicted() == {}
     node.runtime.memory = 50 * MIB
@@ -135,7 +115,7 @@ async def test_the_pod_furthest_above_its_request_is_evicted_first(node: Node) -
     assert await node.conditions() == {"Ready"}
 
 
-async def test_a_full_disk_takes_the_least_important_pod_and_never_a_critical_one(node: Node) -> None:
+async def test_a_full_disk_takes_the_least_important_pod_and_never_a_critical_one(node: EvictionHarness) -> None:
     critical = {"priority": CRITICAL_PRIORITY}
     await node.run(system=(5000, critical), important=(3000, {"priority": 10}), other=(10, {}))
     node.runtime.disk = 100 * MIB
@@ -146,7 +126,7 @@ async def test_a_full_disk_takes_the_least_important_pod_and_never_a_critical_on
     assert [*await node.evicted()] == ["important", "other"]
 
 
-async def test_an_evicted_pod_is_a_disruption_and_leaves_nothing_on_the_disk(node: Node) -> None:
+async def test_an_evicted_pod_is_a_disruption_and_leaves_nothing_on_the_disk(node: EvictionHarness) -> None:
     await node.run(writer=(3000, {}))
     node.runtime.disk = 100 * MIB
     await asyncio.sleep(REFRESH_SECONDS)
@@ -159,7 +139,7 @@ async def test_an_evicted_pod_is_a_disruption_and_leaves_nothing_on_the_disk(nod
     assert "terminated" in status["containerStatuses"][0]["state"]
 
 
-async def test_containers_of_ended_pods_go_before_a_pod_is_evicted(node: Node) -> None:
+async def test_containers_of_ended_pods_go_before_a_pod_is_evicted(node: EvictionHarness) -> None:
     await node.run(done=(3000, {"activeDeadlineSeconds": 2}), web=(10, {}))
     await asyncio.sleep(2 * REFRESH_SECONDS)
     assert [pod.name for pod in await node.runtime.pods()] == ["done", "web"], "their logs stay while there is room"
@@ -169,7 +149,7 @@ async def test_containers_of_ended_pods_go_before_a_pod_is_evicted(node: Node) -
     assert await node.evicted() == {}
 
 
-async def test_low_memory_rejects_only_new_pods_without_requests(node: Node) -> None:
+async def test_low_memory_rejects_only_new_pods_without_requests(node: EvictionHarness) -> None:
     node.runtime.memory = 50 * MIB
     await asyncio.sleep(REFRESH_SECONDS + 1)
     tolerant = {"tolerations": [{"operator": "Exists"}]}
@@ -178,7 +158,7 @@ async def test_low_memory_rejects_only_new_pods_without_requests(node: Node) -> 
 
 
 @pytest.mark.parametrize("node", [{"memory": "1Gi", "evictionHard": {"memory.available": "25%"}}], indirect=True)
-async def test_a_node_that_is_a_part_of_its_machine_runs_out_of_its_own_memory(node: Node) -> None:
+async def test_a_node_that_is_a_part_of_its_machine_runs_out_of_its_own_memory(node: EvictionHarness) -> None:
     await node.run(one=(400, {}), two=(300, {}))
     await asyncio.sleep(REFRESH_SECONDS)
     assert await node.evicted() == {}
@@ -188,7 +168,7 @@ async def test_a_node_that_is_a_part_of_its_machine_runs_out_of_its_own_memory(n
 
 
 @pytest.mark.parametrize("node", [{"evictionHard": {"pid.available": "1G"}}], indirect=True)
-async def test_few_process_ids_take_the_pod_of_the_lowest_priority(node: Node) -> None:
+async def test_few_process_ids_take_the_pod_of_the_lowest_priority(node: EvictionHarness) -> None:
     """No kernel has that many."""
     await node.run(important=(1, {"priority": 10}), other=(1, {}))
     await asyncio.sleep(REFRESH_SECONDS)
@@ -201,7 +181,7 @@ SOFT = {"evictionSoft": {"memory.available": "1Gi"}, "evictionSoftGracePeriod": 
 
 
 @pytest.mark.parametrize("node", [SOFT], indirect=True)
-async def test_a_soft_threshold_evicts_only_after_its_grace_period_without_a_break(node: Node) -> None:
+async def test_a_soft_threshold_evicts_only_after_its_grace_period_without_a_break(node: EvictionHarness) -> None:
     await node.run(greedy=(500, {}), small=(50, {}))
     for available, seconds in ((500 * MIB, 50), (PLENTY, 10), (500 * MIB, 50)):
         node.runtime.memory = available
@@ -214,7 +194,7 @@ async def test_a_soft_threshold_evicts_only_after_its_grace_period_without_a_bre
 
 
 @pytest.mark.parametrize("node", [SOFT], indirect=True)
-async def test_a_hard_threshold_does_not_wait_for_a_soft_one(node: Node) -> None:
+async def test_a_hard_threshold_does_not_wait_for_a_soft_one(node: EvictionHarness) -> None:
     await node.run(greedy=(500, {}))
     node.runtime.memory = 50 * MIB
     await asyncio.sleep(REFRESH_SECONDS)
@@ -226,7 +206,7 @@ async def test_a_hard_threshold_does_not_wait_for_a_soft_one(node: Node) -> None
     [(SOFT | {"evictionMaxPodGracePeriod": most}, seconds) for most, seconds in ((0, 1), (20, 20), (90, 40), (-1, 40))],
     indirect=["node"],
 )
-async def test_a_soft_eviction_limits_the_grace_period_of_the_pod(node: Node, seconds: int) -> None:
+async def test_a_soft_eviction_limits_the_grace_period_of_the_pod(node: EvictionHarness, seconds: int) -> None:
     slow = container(lifecycle={"preStop": {"sleep": {"seconds": 40}}})
     await node.run(slow=(500, {"containers": [slow], "terminationGracePeriodSeconds": 40}))
     node.runtime.memory = 500 * MIB

@@ -30,6 +30,7 @@ from orchestrator.kubelet.runtime.runtime import LogOptions
 from orchestrator.kubelet.volumes.sources import Sources
 from orchestrator.kubelet.volumes.volumes import Volumes
 from tests.kubelet.pods import container, manifest
+from tests.polling import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
@@ -55,21 +56,20 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
             await runtime.remove_pod(pod.uid)
 
 
-async def until(client: Client, phase: str, *, ready: bool = False, name: str = "web") -> dict[str, Any]:
-    async with asyncio.timeout(15):
-        while True:
-            status: dict[str, Any] = (await client.get(PODS, name, "default"))["status"]
-            conditions = {one["type"]: one["status"] for one in status.get("conditions", ())}
-            if status.get("phase") == phase and (not ready or conditions["Ready"] == "True"):
-                return status
-            await asyncio.sleep(0.02)
+async def wait_for_phase(client: Client, phase: str, *, ready: bool = False, name: str = "web") -> dict[str, Any]:
+    async def read_matching_status() -> dict[str, Any] | None:
+        status: dict[str, Any] = (await client.get(PODS, name, "default"))["status"]
+        conditions = {condition["type"]: condition["status"] for condition in status.get("conditions", ())}
+        return status if status.get("phase") == phase and (not ready or conditions["Ready"] == "True") else None
+
+    return await wait_until(read_matching_status, timeout_seconds=15, description=f"pod {name} is {phase}")
 
 
 async def test_the_demo_becomes_ready_by_its_http_probe(node: Node) -> None:
     client, _ = node
     probe = {"httpGet": {"path": "/readyz", "port": 8080}, "periodSeconds": 1}
     await client.create(PODS, manifest(container(image="podium/web:1", readinessProbe=probe)))
-    status = await until(client, "Running", ready=True)
+    status = await wait_for_phase(client, "Running", ready=True)
     assert status["podIP"].startswith("127.")
     assert status["containerStatuses"][0]["containerID"].startswith("process://")
 
@@ -91,7 +91,7 @@ async def test_environment_and_files_come_from_config_maps_and_secrets(node: Nod
     )
     volumes = [{"name": "secret", "secret": {"secretName": "s"}}]
     await client.create(PODS, manifest(app, volumes=volumes, restartPolicy="Never"))
-    await until(client, "Succeeded")
+    await wait_for_phase(client, "Succeeded")
     [pod] = await runtime.pods()
     text = b"".join([piece async for piece in runtime.logs(pod.containers[0].id, LogOptions())])
     assert text == b"red web hello-web\nhidden"
@@ -110,4 +110,4 @@ async def test_a_container_waits_for_a_missing_config_map(node: Node) -> None:
             await asyncio.sleep(0.02)
     assert state["waiting"]["message"] == 'configmap "c" not found'
     await client.create(CONFIGMAPS, {"metadata": {"name": "c", "namespace": "default"}, "data": {}})
-    await until(client, "Succeeded")
+    await wait_for_phase(client, "Succeeded")

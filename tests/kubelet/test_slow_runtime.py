@@ -3,31 +3,20 @@
 from __future__ import annotations
 
 import asyncio
-import random
 from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
 
-from actors import LoopClock, System
-from orchestrator.client.client import Client
-from orchestrator.client.fake import FakeApi
 from orchestrator.client.kinds import NODES, PODS
-from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.node_usage import NodeStats
-from orchestrator.client.protocol import Identity
-from orchestrator.client.recorder import Recorder
-from orchestrator.kubelet.heartbeats import Heartbeats
-from orchestrator.kubelet.kubelet import Kubelet
-from orchestrator.kubelet.materials import BareMaterials
-from orchestrator.kubelet.node import NodeConfig
 from orchestrator.kubelet.prober import Answer
-from orchestrator.kubelet.registrations import Registrations
-from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
+from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Notify, PodFigures, RuntimePod, Sandbox, SandboxConfig
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.skewed_clock import SkewedClock
+from tests.kubelet.harness import KubeletHarness
 from tests.kubelet.pods import container, manifest
 
 START_SECONDS = 2.0
@@ -79,13 +68,9 @@ class SlowRuntime(SimulatedRuntime):
             raise RuntimeFailure("EngineFailed", self.problem)
 
 
-class Node:
-    def __init__(self, system: System, api: FakeApi, client: Client, runtime: SlowRuntime, clock: SkewedClock) -> None:
-        self.system = system
-        self.api = api
-        self.client = client
-        self.runtime = runtime
-        self.clock = clock
+class SlowRuntimeHarness(KubeletHarness):
+    RUNTIME = SlowRuntime
+    kubelet_clock: SkewedClock
 
     async def create(self, *names: str, image: str = "nginx:1", **fields: Any) -> None:
         for name in names:
@@ -125,28 +110,14 @@ def prober() -> SlowProber:
 
 
 @pytest.fixture
-async def node(prober: SlowProber) -> AsyncIterator[Node]:
-    async with System(seed=1) as system:
-        clock = LoopClock()
-        api = FakeApi()
-        client = Client(
-            MailboxTransport(
-                await system.spawn(lambda: api, name="api"), Identity("system:node:node-1", ("system:nodes",))
-            )
-        )
-        world = SimulatedWorld(clock, random.Random(1), Behaviours((CRASH,)))
-        runtime = SlowRuntime(world)
-        shared = (Recorder(None), Registrations(), Heartbeats(clock))
-        own, config = SkewedClock(clock), NodeConfig("node-1")
-        await system.spawn(
-            lambda: Kubelet(client, config, runtime, prober, BareMaterials(), *shared, own),
-            name="kubelet",
-        )
-        yield Node(system, api, client, runtime, own)
-    world.close()
+async def node(prober: SlowProber) -> AsyncIterator[SlowRuntimeHarness]:
+    async with SlowRuntimeHarness.start() as harness:
+        harness.kubelet_clock = SkewedClock(harness.clock)
+        await harness.start_kubelet(CRASH, prober=prober, clock=harness.kubelet_clock)
+        yield harness
 
 
-async def test_a_pod_that_is_deleted_before_its_start_is_not_started(node: Node) -> None:
+async def test_a_pod_that_is_deleted_before_its_start_is_not_started(node: SlowRuntimeHarness) -> None:
     await node.create("first", "second", "third")
     await asyncio.sleep(START_SECONDS / 2)
     await node.client.delete(PODS, "second", "default")
@@ -155,28 +126,30 @@ async def test_a_pod_that_is_deleted_before_its_start_is_not_started(node: Node)
     assert [pod.name for pod in await node.runtime.pods()] == ["first", "third"]
 
 
-async def test_a_deleted_pod_that_ended_well_has_a_last_status(node: Node) -> None:
+async def test_a_deleted_pod_that_ended_well_has_a_last_status(node: SlowRuntimeHarness) -> None:
     await node.create("web")
     await asyncio.sleep(2 * START_SECONDS)
-    before = node.api.requests["patch pods/status"]
+    before = node.fake_api.requests["patch pods/status"]
     pod = await node.client.get(PODS, "web", "default")
     pod["metadata"] |= {"deletionTimestamp": "2026-01-01T00:00:34Z", "deletionGracePeriodSeconds": 30}
-    node.api._commit("core/pods/default/web", pod)  # the fake itself knows no grace period
-    node.api._tell()
+    node.fake_api._commit("core/pods/default/web", pod)  # the fake itself knows no grace period
+    node.fake_api._tell()
     await asyncio.sleep(START_SECONDS)
-    assert node.api.requests["patch pods/status"] == before + 1
+    assert node.fake_api.requests["patch pods/status"] == before + 1
     assert await node.runtime.pods() == []
 
 
-async def test_a_container_whose_stop_signal_is_late_has_its_whole_grace_period(node: Node, monkeypatch) -> None:
+async def test_a_container_whose_stop_signal_is_late_has_its_whole_grace_period(
+    node: SlowRuntimeHarness, monkeypatch
+) -> None:
     times = []
 
     async def slow_stop(container_id: str) -> None:
         await asyncio.sleep(10)
-        times.append(node.clock.time())
+        times.append(node.kubelet_clock.time())
 
     async def kill(container_id: str, kill=node.runtime.kill_container) -> None:
-        times.append(node.clock.time())
+        times.append(node.kubelet_clock.time())
         await kill(container_id)
 
     monkeypatch.setattr(node.runtime, "stop_container", slow_stop)
@@ -185,14 +158,14 @@ async def test_a_container_whose_stop_signal_is_late_has_its_whole_grace_period(
     await asyncio.sleep(2 * START_SECONDS)
     pod = await node.client.get(PODS, "web", "default")
     pod["metadata"] |= {"deletionTimestamp": "2026-01-01T00:00:09Z", "deletionGracePeriodSeconds": 5}
-    node.api._commit("core/pods/default/web", pod)
-    node.api._tell()
+    node.fake_api._commit("core/pods/default/web", pod)
+    node.fake_api._tell()
     await asyncio.sleep(20)
     signalled, killed = times
     assert killed - signalled == pytest.approx(5, abs=0.1)
 
 
-async def test_a_runtime_that_does_not_answer_is_named_by_the_node(node: Node) -> None:
+async def test_a_runtime_that_does_not_answer_is_named_by_the_node(node: SlowRuntimeHarness) -> None:
     await asyncio.sleep(1)
     assert (await node.ready())[0] == "True"
     node.runtime.problem = "the engine does not answer"
@@ -207,7 +180,7 @@ async def test_a_runtime_that_does_not_answer_is_named_by_the_node(node: Node) -
     assert node.system.tree().statistics.restarts == 0
 
 
-async def test_pods_run_again_after_the_engine_was_restarted(node: Node) -> None:
+async def test_pods_run_again_after_the_engine_was_restarted(node: SlowRuntimeHarness) -> None:
     await node.create("one", "two")
     await asyncio.sleep(5 * START_SECONDS)
     lost = await node.pod("one")
@@ -220,7 +193,7 @@ async def test_pods_run_again_after_the_engine_was_restarted(node: Node) -> None
     assert ((await node.ready())[0], await node.restarts("one"), await node.restarts("two")) == ("True", 1, 0)
 
 
-async def test_a_pod_that_was_removed_by_hand_runs_again(node: Node) -> None:
+async def test_a_pod_that_was_removed_by_hand_runs_again(node: SlowRuntimeHarness) -> None:
     await node.create("one", "two")
     await asyncio.sleep(5 * START_SECONDS)
     lost = await node.pod("one")
@@ -231,12 +204,12 @@ async def test_a_pod_that_was_removed_by_hand_runs_again(node: Node) -> None:
 
 
 @pytest.mark.parametrize("step", [-86400.0, 86400.0], ids=["back", "ahead"])
-async def test_pods_do_not_notice_that_the_clock_is_set(node: Node, step: float) -> None:
+async def test_pods_do_not_notice_that_the_clock_is_set(node: SlowRuntimeHarness, step: float) -> None:
     await node.create("steady")
     await node.create("crashing", image="crash:1")
     await asyncio.sleep(40)
     before = await node.restarts("crashing")
-    node.clock.skew_seconds = step
+    node.kubelet_clock.skew_seconds = step
     await node.create("late")
     await asyncio.sleep(60)
     assert await node.restarts("crashing") > before
@@ -244,14 +217,14 @@ async def test_pods_do_not_notice_that_the_clock_is_set(node: Node, step: float)
     assert (await node.ready())[0] == "True"
 
 
-async def test_the_first_pods_of_a_burst_run_before_the_last_have_a_sandbox(node: Node) -> None:
+async def test_the_first_pods_of_a_burst_run_before_the_last_have_a_sandbox(node: SlowRuntimeHarness) -> None:
     await node.create(*(f"p{number:02}x" for number in range(20)))
     await asyncio.sleep(10 * START_SECONDS)
     assert len(node.runtime.created) < 20
     assert await node.restarts(node.runtime.created[0]) == 0
 
 
-async def test_probes_cost_the_runtime_nothing_until_one_fails(node: Node, prober: SlowProber) -> None:
+async def test_probes_cost_the_runtime_nothing_until_one_fails(node: SlowRuntimeHarness, prober: SlowProber) -> None:
     await node.create("web", livenessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 10, "failureThreshold": 2})
     await asyncio.sleep(3 * START_SECONDS)
     node.runtime.observed = prober.asked = 0
@@ -262,7 +235,7 @@ async def test_probes_cost_the_runtime_nothing_until_one_fails(node: Node, probe
     assert await node.restarts("web") == 1
 
 
-async def test_a_probe_is_not_started_again_while_it_runs(node: Node, prober: SlowProber) -> None:
+async def test_a_probe_is_not_started_again_while_it_runs(node: SlowRuntimeHarness, prober: SlowProber) -> None:
     prober.seconds = 30
     await node.create("web", readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1})
     await asyncio.sleep(50)

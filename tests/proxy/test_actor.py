@@ -3,36 +3,27 @@
 from __future__ import annotations
 
 import errno
-from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
 from ipaddress import IPv4Network
-from typing import Any
 
-from actors import Ref, System, child
+from actors import child
 from orchestrator.apimachinery.addresses import pool_of
-from orchestrator.client.client import Client
-from orchestrator.client.fake import FakeApi
-from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, SERVICES
-from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.client.protocol import Identity
-from orchestrator.client.recorder import EventWriter, Recorder
 from orchestrator.proxy.actor import Proxy
 from orchestrator.proxy.addresses import LoopbackAddresses, ServiceAddresses
 from orchestrator.proxy.dataplane import SimulatedDataplane
 from orchestrator.proxy.errors import RulesError
 from orchestrator.proxy.portals import Endpoint, Front, Place, Portal
+from tests.harness import FakeApiHarness
 
 FRONT = Front("TCP", "127.96.0.9", 80)
 
 
-class Stage:
-    def __init__(self, system: System, client: Client, dataplane: SimulatedDataplane) -> None:
-        self.system = system
-        self.client = client
-        self.dataplane = dataplane
+class ProxyHarness(FakeApiHarness):
+    dataplane: SimulatedDataplane
 
     async def service(self) -> None:
         spec = {"clusterIP": FRONT.address, "ports": [{"name": "http", "port": FRONT.port}]}
@@ -45,9 +36,6 @@ class Stage:
             "endpoints": [{"addresses": [address], "conditions": {"ready": True}} for address in addresses],
         }
         await self.client.create(ENDPOINTSLICES, obj, "default")
-
-    async def settle(self, seconds: float = 1.0) -> None:
-        await self.system.clock.sleep(seconds)
 
     def behind(self) -> tuple[str, ...]:
         return tuple(endpoint.address for endpoint in self.dataplane.portals[FRONT].endpoints)
@@ -68,29 +56,22 @@ class Translator:
 
 
 @asynccontextmanager
-async def stage(
+async def start_proxy(
     dataplane: SimulatedDataplane,
     translator: Translator | None = None,
     addresses: ServiceAddresses | None = None,
     pool: Sequence[IPv4Network] = (),
-) -> AsyncIterator[Stage]:
-    async with System(seed=1) as system:
-        ref = await system.spawn(child(FakeApi), name="api")
-        client = Client(MailboxTransport(ref, Identity("test")))
-        writer = await system.spawn(child(EventWriter, client, "kube-proxy"), name="events")
-
-        async def spawn(factory: Callable[[], Any], name: str) -> Ref[Any]:
-            return await system.spawn(child(factory), name=name)
-
-        informers = Informers(client, spawn)
-        make = partial(Proxy, informers, Recorder(writer), Place(), lambda random, clock: dataplane)
-        proxy = child(make, translator, addresses, pool)
-        await system.spawn(proxy, name="proxy")
-        yield Stage(system, client, dataplane)
+) -> AsyncIterator[ProxyHarness]:
+    async with ProxyHarness.start() as harness:
+        harness.dataplane = dataplane
+        recorder = await harness.start_recorder("kube-proxy")
+        factory = partial(Proxy, harness.create_informers(), recorder, Place(), lambda random, clock: dataplane)
+        await harness.system.spawn(child(factory, translator, addresses, pool), name="proxy")
+        yield harness
 
 
 async def test_portals_follow_the_service_and_its_slices() -> None:
-    async with stage(SimulatedDataplane()) as on:
+    async with start_proxy(SimulatedDataplane()) as on:
         await on.service()
         await on.endpoints("web-1", "10.0.0.1")
         await on.endpoints("web-2", "10.0.0.2")
@@ -105,7 +86,7 @@ async def test_portals_follow_the_service_and_its_slices() -> None:
 
 
 async def test_an_address_is_limited_once_it_is_that_of_the_load_balancer() -> None:
-    async with stage(SimulatedDataplane()) as on:
+    async with start_proxy(SimulatedDataplane()) as on:
         limited = {"externalIPs": ["192.0.2.7"], "loadBalancerSourceRanges": ["203.0.113.0/24"]}
         spec = {"type": "LoadBalancer", "clusterIP": FRONT.address, "ports": [{"name": "http", "port": 80}], **limited}
         await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
@@ -122,7 +103,7 @@ async def test_an_address_is_limited_once_it_is_that_of_the_load_balancer() -> N
 async def test_the_address_of_another_load_balancer_need_not_be_one_of_this_machine() -> None:
     dataplane = SimulatedDataplane()
     dataplane.taken[Front("TCP", "192.0.2.7", 80)] = OSError(errno.EADDRNOTAVAIL, "no such address")
-    async with stage(dataplane) as on:
+    async with start_proxy(dataplane) as on:
         ports = [{"name": "http", "port": 80}]
         spec = {
             "type": "LoadBalancer",
@@ -145,7 +126,7 @@ async def test_this_machine_has_the_addresses_of_its_own_load_balancers() -> Non
         async def include(self, addresses: Collection[str]) -> None:
             included.append(set(addresses))
 
-    async with stage(SimulatedDataplane(), addresses=Addresses(), pool=pool_of("192.0.2.7")) as on:
+    async with start_proxy(SimulatedDataplane(), addresses=Addresses(), pool=pool_of("192.0.2.7")) as on:
         spec = {"type": "LoadBalancer", "clusterIP": FRONT.address, "ports": [{"name": "http", "port": 80}]}
         status = {"loadBalancer": {"ingress": [{"ip": "192.0.2.7"}, {"ip": "192.0.2.8"}]}}
         await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec, "status": status}, "default")
@@ -157,7 +138,7 @@ async def test_this_machine_has_the_addresses_of_its_own_load_balancers() -> Non
 
 
 async def test_nothing_listens_for_a_service_without_endpoints() -> None:
-    async with stage(SimulatedDataplane()) as on:
+    async with start_proxy(SimulatedDataplane()) as on:
         await on.service()
         await on.settle()
         assert on.dataplane.portals == {}
@@ -172,7 +153,7 @@ async def test_nothing_listens_for_a_service_without_endpoints() -> None:
 async def test_a_port_in_use_causes_one_event_and_is_retried() -> None:
     dataplane = SimulatedDataplane()
     dataplane.taken[FRONT] = "address already in use"
-    async with stage(dataplane) as on:
+    async with start_proxy(dataplane) as on:
         await on.service()
         await on.endpoints("web-1", "10.0.0.1")
         await on.settle(12.0)
@@ -185,7 +166,7 @@ async def test_a_port_in_use_causes_one_event_and_is_retried() -> None:
 
 
 async def test_a_restarted_proxy_opens_all_portals_again() -> None:
-    async with stage(SimulatedDataplane()) as on:
+    async with start_proxy(SimulatedDataplane()) as on:
         await on.service()
         await on.endpoints("web-1", "10.0.0.1")
         await on.settle()
@@ -197,7 +178,7 @@ async def test_a_restarted_proxy_opens_all_portals_again() -> None:
 async def test_the_kernel_translates_for_pods_what_they_can_reach() -> None:
     dataplane, translator = SimulatedDataplane(), Translator()
     front = replace(FRONT, address="10.96.0.9")
-    async with stage(dataplane, translator) as on:
+    async with start_proxy(dataplane, translator) as on:
         spec = {"clusterIP": front.address, "ports": [{"name": "http", "port": front.port}]}
         await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
         await on.settle()
@@ -212,7 +193,7 @@ async def test_the_kernel_translates_for_pods_what_they_can_reach() -> None:
 
 async def test_the_kernel_alone_serves_ports_of_sctp() -> None:
     dataplane, translator = SimulatedDataplane(), Translator()
-    async with stage(dataplane, translator) as on:
+    async with start_proxy(dataplane, translator) as on:
         ports = [{"name": "http", "port": 80, "protocol": protocol} for protocol in ("SCTP", "TCP")]
         await on.client.create(
             SERVICES,
@@ -229,7 +210,7 @@ async def test_refused_rules_for_pods_are_tried_again() -> None:
     dataplane, translator = SimulatedDataplane(), Translator()
     translator.problem = "no permission"
     front = replace(FRONT, address="10.96.0.9")
-    async with stage(dataplane, translator) as on:
+    async with start_proxy(dataplane, translator) as on:
         spec = {"clusterIP": front.address, "ports": [{"name": "http", "port": front.port}]}
         await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
         await on.endpoints("web-1", "10.0.0.1")

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from orchestrator.client.kinds import SERVICES
 from orchestrator.proxy.addresses import LoopbackAddresses
 from orchestrator.proxy.dataplane import SimulatedDataplane
-from tests.proxy.test_actor import stage
+from tests.proxy.test_actor import start_proxy
 
 
 class Recorded(LoopbackAddresses):
@@ -23,7 +23,7 @@ class Recorded(LoopbackAddresses):
 
 async def test_addresses_of_other_ranges_are_made_reachable_while_services_have_them() -> None:
     addresses = Recorded()
-    async with stage(SimulatedDataplane(), addresses=addresses) as on:
+    async with start_proxy(SimulatedDataplane(), addresses=addresses) as on:
         await on.service()
         await on.endpoints("web-1", "10.0.0.1")
         await on.settle()

@@ -30,7 +30,7 @@ class Hidden(Bridges):
         return []
 
 
-class Stage:
+class TranslatorHarness:
     def __init__(self, folder: Path) -> None:
         self.commands: list[str] = []
         self.ended: list[tuple[Front, Endpoint]] = []
@@ -45,7 +45,7 @@ class Stage:
 
 
 async def test_flows_to_an_endpoint_that_is_gone_end(tmp_path: Path) -> None:
-    on = Stage(tmp_path)
+    on = TranslatorHarness(tmp_path)
     await on.translator.put([Portal(FRONT, "default/dns", (ONE, TWO))], {})
     assert on.ended == []
     await on.translator.put([Portal(FRONT, "default/dns", (TWO,))], {})
@@ -53,7 +53,7 @@ async def test_flows_to_an_endpoint_that_is_gone_end(tmp_path: Path) -> None:
 
 
 async def test_nothing_is_translated_if_answers_would_bypass_the_rules(tmp_path: Path) -> None:
-    on = Stage(tmp_path)
+    on = TranslatorHarness(tmp_path)
     on.bridges.problem = "no module"
     with pytest.raises(RulesError, match="no module"):
         await on.translator.put([Portal(FRONT, "default/dns", (ONE,))], {})
@@ -61,7 +61,7 @@ async def test_nothing_is_translated_if_answers_would_bypass_the_rules(tmp_path:
 
 
 async def test_only_bridges_of_pods_are_changed(tmp_path: Path) -> None:
-    on = Stage(tmp_path)
+    on = TranslatorHarness(tmp_path)
     await on.translator.put(
         [Portal(FRONT, "default/dns", (ONE, Endpoint("192.0.2.1", 53), Endpoint("10.0.0.3", 53, True)))],
         {},

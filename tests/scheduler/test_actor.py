@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
 
 import pytest
 
-from actors import Ref, System, child
+from actors import Ref, child
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
-from orchestrator.client.fake import FakeApi
-from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import (
     CSIDRIVERS,
     CSISTORAGECAPACITIES,
@@ -21,27 +19,19 @@ from orchestrator.client.kinds import (
     PERSISTENTVOLUMECLAIMS,
     PODS,
     STORAGECLASSES,
-    Kind,
 )
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity, Request, Response
-from orchestrator.client.recorder import EventWriter, Recorder
 from orchestrator.scheduler.actor import Scheduler
+from tests.harness import FakeApiHarness
 
 Object = dict[str, Any]
 
 
-class Stage:
-    """A scheduler with its informers and a fake API server."""
+class SchedulerHarness(FakeApiHarness):
+    """A scheduler whose client can lose bindings, through ``lossy``."""
 
-    def __init__(self, system: System, client: Client, api: FakeApi, lossy: Lossy) -> None:
-        self.system = system
-        self.client = client
-        self.api = api
-        self.lossy = lossy
-
-    async def settle(self, seconds: float = 1.0) -> None:
-        await self.system.clock.sleep(seconds)
+    lossy: Lossy
 
     async def node(self, name: str, cpu: str = "4", pods: str = "110", **spec: Any) -> Object:
         status = {"allocatable": {"cpu": cpu, "memory": "8Gi", "pods": pods}}
@@ -61,9 +51,6 @@ class Stage:
 
     async def events(self, reason: str) -> list[str]:
         return [event["message"] for event in await self.objects(EVENTS) if event["reason"] == reason]
-
-    async def objects(self, kind: Kind) -> list[Object]:
-        return (await self.client.list(kind)).objects()
 
 
 class Lossy(MailboxTransport):
@@ -89,24 +76,18 @@ class Lossy(MailboxTransport):
 
 
 @asynccontextmanager
-async def stage() -> AsyncIterator[Stage]:
-    async with System(seed=1) as system:
-        api = FakeApi()
-        ref = await system.spawn(child(lambda: api), name="api")
-        lossy = Lossy(ref)
-        client = Client(lossy)
-        writer = await system.spawn(child(EventWriter, client, "default-scheduler"), name="events")
-
-        async def spawn(factory: Callable[[], Any], name: str) -> Ref[Any]:
-            return await system.spawn(child(factory), name=name)
-
-        informers = Informers(client, spawn)
-        await system.spawn(child(Scheduler, client, informers, Recorder(writer)), name="scheduler")
-        yield Stage(system, client, api, lossy)
+async def start_scheduler() -> AsyncIterator[SchedulerHarness]:
+    async with SchedulerHarness.start() as harness:
+        harness.lossy = Lossy(harness.api)
+        harness.client = Client(harness.lossy)
+        recorder = await harness.start_recorder("default-scheduler")
+        scheduler = child(Scheduler, harness.client, harness.create_informers(), recorder)
+        await harness.system.spawn(scheduler, name="scheduler")
+        yield harness
 
 
 async def test_pods_are_bound_and_the_binding_is_told() -> None:
-    async with stage() as on:
+    async with start_scheduler() as on:
         for index in range(3):
             await on.node(f"n{index}")
         for index in range(9):
@@ -119,7 +100,7 @@ async def test_pods_are_bound_and_the_binding_is_told() -> None:
 
 
 async def test_a_pod_that_fits_nowhere_says_why_and_is_bound_when_there_is_room() -> None:
-    async with stage() as on:
+    async with start_scheduler() as on:
         await on.node("small", cpu="1")
         await on.pod("big", cpu="2")
         await on.settle()
@@ -138,7 +119,7 @@ async def test_a_pod_that_fits_nowhere_says_why_and_is_bound_when_there_is_room(
 
 
 async def test_room_made_by_a_deleted_pod_wakes_the_one_that_waits() -> None:
-    async with stage() as on:
+    async with start_scheduler() as on:
         await on.node("n", cpu="1")
         await on.pod("first", cpu="1")
         await on.settle()
@@ -151,7 +132,7 @@ async def test_room_made_by_a_deleted_pod_wakes_the_one_that_waits() -> None:
 
 
 async def test_a_more_important_pod_preempts_and_takes_the_room() -> None:
-    async with stage() as on:
+    async with start_scheduler() as on:
         await on.node("n", cpu="1")
         await on.pod("low", cpu="1", priority=1)
         await on.settle()
@@ -163,7 +144,7 @@ async def test_a_more_important_pod_preempts_and_takes_the_room() -> None:
 
 @pytest.mark.parametrize("before", [False, True])
 async def test_a_binding_without_an_answer_keeps_its_room_until_it_is_known_what_became_of_it(before: bool) -> None:
-    async with stage() as on:
+    async with start_scheduler() as on:
         await on.node("only", cpu="1")
         on.lossy.lost, on.lossy.before = 3, before
         await on.pod("first", cpu="1")
@@ -176,7 +157,7 @@ async def test_a_binding_without_an_answer_keeps_its_room_until_it_is_known_what
 
 
 async def test_a_pod_that_went_while_its_binding_had_no_answer_gives_its_room_back() -> None:
-    async with stage() as on:
+    async with start_scheduler() as on:
         await on.node("only", cpu="1")
         on.lossy.lost, on.lossy.before = 2, True
         await on.pod("first", cpu="1")
@@ -188,7 +169,7 @@ async def test_a_pod_that_went_while_its_binding_had_no_answer_gives_its_room_ba
 
 
 async def test_a_restarted_scheduler_goes_on_from_what_is_stored() -> None:
-    async with stage() as on:
+    async with start_scheduler() as on:
         await on.node("n", pods="2")
         await on.pod("p0")
         await on.settle()
@@ -202,7 +183,7 @@ async def test_a_restarted_scheduler_goes_on_from_what_is_stored() -> None:
 
 
 async def test_a_gated_pod_waits_until_the_gate_is_lifted() -> None:
-    async with stage() as on:
+    async with start_scheduler() as on:
         await on.node("n")
         await on.pod("p", schedulingGates=[{"name": "wait"}])
         await on.settle()
@@ -213,7 +194,7 @@ async def test_a_gated_pod_waits_until_the_gate_is_lifted() -> None:
 
 
 async def test_pods_of_another_scheduler_are_left_alone() -> None:
-    async with stage() as on:
+    async with start_scheduler() as on:
         await on.node("n")
         await on.pod("p", schedulerName="other")
         await on.pod("q")
@@ -222,7 +203,7 @@ async def test_pods_of_another_scheduler_are_left_alone() -> None:
 
 
 async def test_a_volume_is_made_only_where_its_driver_reports_room() -> None:
-    async with stage() as s:
+    async with start_scheduler() as s:
         for name in ("full", "free"):
             await s.node(name)
         group, driver = "storage.k8s.io/v1", "disks.example.com"

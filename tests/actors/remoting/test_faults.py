@@ -7,7 +7,7 @@ import contextlib
 import signal
 import sys
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from typing import Any
 
@@ -16,6 +16,7 @@ import pytest
 from actors import ActorError, Down, Limits, Ref, System
 from tests.actors.remoting.nodes import SECRET, Look, Server, Watcher
 from tests.actors.remoting.sink import Books, Item, WatchMe, resident
+from tests.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 
@@ -93,14 +94,8 @@ async def books(ref: Ref[Any], seconds: float = 30.0) -> dict[str, int]:
             found.append(await ref.ask(Books(), timeout=5.0))
         return bool(found)
 
-    await until(answered, seconds)
+    await wait_until(answered, timeout_seconds=seconds)
     return found[0]
-
-
-async def until(true: Callable[[], Awaitable[bool]], seconds: float) -> None:
-    async with asyncio.timeout(seconds):
-        while not await true():  # noqa: ASYNC110 (another process sets no event)
-            await asyncio.sleep(0.02)
 
 
 @contextlib.contextmanager
@@ -142,7 +137,7 @@ async def test_a_node_that_stops_for_ten_seconds_is_lost_then_found_and_delays_n
         assert [down.reason for down in downs] == ["disconnected"]
         assert system.remoting.limits.silence_seconds - 2.5 < lost_after < system.remoting.limits.silence_seconds + 2.0
         again = await books(ledger)
-        await until(lambda: _grown(ledger, again["count"]), 20.0)
+        await wait_until(lambda: _grown(ledger, again["count"]))
         await load.stop()
         last = await books(ledger)
         assert last["wrong"] == 0
@@ -184,7 +179,7 @@ async def test_a_node_that_is_killed_under_load_is_lost_at_once_and_found_again_
         watcher = await system.spawn(Watcher, downs)
         load = Load(ledger)
         for life in range(3):
-            await until(lambda: _grown(ledger, 0), 20.0)
+            await wait_until(lambda: _grown(ledger, 0))
             await watcher.tell(Look(ledger))
             await asyncio.sleep(0.1)
             asking = asyncio.create_task(_ask_until_down(ledger))
@@ -277,7 +272,7 @@ async def test_nodes_that_are_cut_off_lose_each_other_by_silence_and_meet_again(
         assert resident() - before < GROWTH_BYTES
         relay.passing.set()
         found = await books(ledger)
-        await until(lambda: _grown(ledger, found["count"]), 20.0)
+        await wait_until(lambda: _grown(ledger, found["count"]))
         await load.stop()
         last = await books(ledger)
         assert [down.reason for down in downs] == ["disconnected"]

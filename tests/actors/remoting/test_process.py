@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import importlib
 import os
 import signal
 import time
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +18,7 @@ from actors.testing import Probe
 from tests.actors.cast import Add, Counter, Crash, Total
 from tests.actors.circle import Member, Pass
 from tests.actors.remoting.nodes import SECRET, Greet, Look, Note, Server, Watcher, WhoAmI
+from tests.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 
@@ -114,12 +113,6 @@ async def set_up_badly(system: System) -> None:
     raise RuntimeError("no environment today")
 
 
-async def eventually(true: Callable[[], Awaitable[bool]], seconds: float = 20.0) -> None:
-    async with asyncio.timeout(seconds):
-        while not await true():  # noqa: ASYNC110 (a process cannot set an event)
-            await asyncio.sleep(0.02)
-
-
 async def test_an_actor_is_placed_in_a_worker_process_and_reached_as_if_it_were_here() -> None:
     """SEMANTICS 15.14"""
     async with System("main") as system:
@@ -143,7 +136,7 @@ async def test_the_crash_of_a_placed_actor_is_restarted_by_its_supervisor_here()
         await counter.tell(Add(5))
         assert await counter.ask(Total()) == 5
         await counter.tell(Crash("as told"))
-        await eventually(lambda: _total(counter, 0))
+        await wait_until(lambda: _total(counter, 0))
         assert system.cells["counter"].restarts == 1
 
 
@@ -164,7 +157,7 @@ async def test_a_killed_worker_is_a_crash_and_all_that_was_there_is_placed_again
             except (Down, TimeoutError):
                 return False
 
-        await eventually(elsewhere)
+        await wait_until(elsewhere)
         assert [(down.reason, down.restarting) for down in downs] == [("crashed", True)]
         assert "-9" in downs[0].message
 
@@ -184,7 +177,7 @@ async def test_a_worker_that_does_not_answer_is_killed_and_started_again() -> No
             except (Down, TimeoutError):
                 return False
 
-        await eventually(elsewhere)
+        await wait_until(elsewhere)
         with pytest.raises(ProcessLookupError):
             os.kill(first, 0)
 
@@ -204,7 +197,7 @@ async def test_workers_of_one_parent_reach_and_watch_each_other() -> None:
         assert refused.value.code == "missing"
         assert await agent.ask(Downs()) == ["missing"]
         await system.stop_actor(node)
-        await eventually(lambda: _says(agent, ["missing", "disconnected"]))
+        await wait_until(lambda: _says(agent, ["missing", "disconnected"]))
         with pytest.raises(Refused) as refused:
             await agent.ask(Drive(there, 1))
         assert refused.value.code == "disconnected"

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from orchestrator.client.protocol import Options, PatchType
-from tests.apiserver.desk import Desk, body_of, desk
+from tests.apiserver.harness import ApiServerHarness, body_of, start_api_server
 
 LOST = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 """The taints that DefaultTolerationSeconds adds tolerations for."""
@@ -48,7 +48,7 @@ def manifest(spec: dict[str, Any]) -> dict[str, Any]:
     }
 
 
-async def furnish(api: Desk) -> None:
+async def furnish(api: ApiServerHarness) -> None:
     await api.create("priorityclasses", {"metadata": {"name": "high"}, "value": 7, "preemptionPolicy": "Never"})
     limits = {"type": "Container", "default": {"memory": "1Gi"}, "defaultRequest": {"cpu": "10m"}}
     await api.create("limitranges", {"metadata": {"name": "l"}, "spec": {"limits": [limits]}})
@@ -56,7 +56,7 @@ async def furnish(api: Desk) -> None:
 
 @pytest.mark.parametrize("spec", SPECS.values(), ids=SPECS)
 async def test_server_side_apply_of_the_same_pod_changes_nothing(spec: dict[str, Any]) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await furnish(api)
         options = Options(field_manager="me")
         first = await api.patch("pods", "p", manifest(spec), PatchType.APPLY, options=options)
@@ -68,7 +68,7 @@ async def test_server_side_apply_of_the_same_pod_changes_nothing(spec: dict[str,
 @pytest.mark.parametrize("spec", SPECS.values(), ids=SPECS)
 async def test_the_patch_of_a_client_that_applies_the_same_pod_changes_nothing(spec: dict[str, Any]) -> None:
     """kubectl sends the fields of the manifest that differ from the stored object; here it is all of them."""
-    async with desk() as api:
+    async with start_api_server() as api:
         await furnish(api)
         first = await api.create("pods", manifest(spec))
         again = await api.patch("pods", "p", {"spec": manifest(spec)["spec"]}, PatchType.STRATEGIC)
@@ -77,7 +77,7 @@ async def test_the_patch_of_a_client_that_applies_the_same_pod_changes_nothing(s
 
 
 async def test_an_update_keeps_the_priority_that_its_class_gave() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await furnish(api)
         created = body_of(await api.create("pods", manifest({"priorityClassName": "high"})))
         for field in ("priority", "preemptionPolicy"):
@@ -87,7 +87,7 @@ async def test_an_update_keeps_the_priority_that_its_class_gave() -> None:
 
 
 async def test_a_toleration_that_a_user_set_cannot_be_removed() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         created = body_of(await api.create("pods", manifest({"tolerations": [{"key": "busy", "operator": "Exists"}]})))
         created["spec"]["tolerations"] = []
         answer = body_of(await api.update("pods", created))

@@ -8,7 +8,7 @@ import pytest
 
 from orchestrator.apiserver.admission.runtime_class import merge_tolerations
 from orchestrator.client.protocol import Request, Response, Target, Verb
-from tests.apiserver.desk import Desk, body_of, desk, encode, pod
+from tests.apiserver.harness import ApiServerHarness, body_of, encode, pod, start_api_server
 
 DEFAULT_INGRESS = "ingressclass.kubernetes.io/is-default-class"
 RESIZE = (
@@ -16,24 +16,24 @@ RESIZE = (
 )
 
 
-async def make(api: Desk, group: str, plural: str, body: dict[str, Any]) -> Response:
+async def make(api: ApiServerHarness, group: str, plural: str, body: dict[str, Any]) -> Response:
     namespace = "default" if plural == "ingresses" else ""
     return await api.ask(Request(Verb.CREATE, Target(group, "v1", plural, namespace), encode(body)))
 
 
-async def runtime_class(api: Desk, **fields: Any) -> None:
+async def runtime_class(api: ApiServerHarness, **fields: Any) -> None:
     made = await make(api, "node.k8s.io", "runtimeclasses", {"metadata": {"name": "vm"}, "handler": "vm", **fields})
     assert made.code == 201, body_of(made)
 
 
 async def test_a_pod_cannot_name_a_runtime_class_that_does_not_exist() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         answer = body_of(await api.create("pods", pod("p", runtimeClassName="none")))
         assert answer["message"] == 'pods "p" is forbidden: pod rejected: RuntimeClass "none" not found'
 
 
 async def test_a_pod_gets_the_overhead_and_the_scheduling_of_its_runtime_class() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         toleration = {"key": "vm", "operator": "Exists", "effect": "NoSchedule"}
         scheduling = {"nodeSelector": {"vm": "yes"}, "tolerations": [toleration]}
         await runtime_class(api, overhead={"podFixed": {"cpu": "250m"}}, scheduling=scheduling)
@@ -68,7 +68,7 @@ async def test_a_pod_gets_the_overhead_and_the_scheduling_of_its_runtime_class()
     ],
 )
 async def test_a_pod_cannot_contradict_its_runtime_class(overhead: Any, spec: dict[str, Any], why: str) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         fields = {} if overhead is None else {"overhead": overhead}
         await runtime_class(api, scheduling={"nodeSelector": {"vm": "yes"}}, **fields)
         answer = await api.create("pods", pod("p", **spec))
@@ -76,14 +76,14 @@ async def test_a_pod_cannot_contradict_its_runtime_class(overhead: Any, spec: di
 
 
 async def test_the_same_overhead_in_other_words_is_no_contradiction() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await runtime_class(api, overhead={"podFixed": {"cpu": "1"}})
         answer = await api.create("pods", pod("p", runtimeClassName="vm", overhead={"cpu": "1000m"}))
         assert answer.code == 201
 
 
 async def test_a_runtime_class_is_validated() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         body = {
             "metadata": {"name": "vm"},
             "handler": "vm",
@@ -111,14 +111,14 @@ def ingress(**spec: Any) -> dict[str, Any]:
     return {"metadata": {"name": "i"}, "spec": {"defaultBackend": backend, **spec}}
 
 
-async def ingress_class(api: Desk, name: str, default: str) -> None:
+async def ingress_class(api: ApiServerHarness, name: str, default: str) -> None:
     metadata = {"name": name, "annotations": {DEFAULT_INGRESS: default}}
     body = {"metadata": metadata, "spec": {"controller": "example.com/c"}}
     assert (await make(api, "networking.k8s.io", "ingressclasses", body)).code == 201
 
 
 async def test_an_ingress_without_class_gets_the_newest_default_one() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await ingress_class(api, "old", "true")
         await api.system.clock.sleep(2)
         for name, default in (("newer", "true"), ("new", "true"), ("none", "false")):
@@ -131,7 +131,7 @@ async def test_an_ingress_without_class_gets_the_newest_default_one() -> None:
     ("spec", "annotations"), [({"ingressClassName": "mine"}, {}), ({}, {"kubernetes.io/ingress.class": "mine"})]
 )
 async def test_an_ingress_keeps_the_class_that_it_names(spec: dict[str, Any], annotations: dict[str, str]) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await ingress_class(api, "default", "true")
         body = ingress(**spec)
         body["metadata"]["annotations"] = annotations
@@ -139,7 +139,7 @@ async def test_an_ingress_keeps_the_class_that_it_names(spec: dict[str, Any], an
         assert made["spec"].get("ingressClassName") == spec.get("ingressClassName")
 
 
-async def claim(api: Desk, phase: str = "Bound", **storage_class: Any) -> dict[str, Any]:
+async def claim(api: ApiServerHarness, phase: str = "Bound", **storage_class: Any) -> dict[str, Any]:
     body = {"metadata": {"name": "fast"}, "provisioner": "example.com/p", **storage_class}
     await make(api, "storage.k8s.io", "storageclasses", body)
     resources = {"requests": {"storage": "1Gi"}}
@@ -156,7 +156,7 @@ def larger(size: str) -> dict[str, Any]:
 
 @pytest.mark.parametrize("allowed", [None, False])
 async def test_a_claim_grows_only_where_its_class_allows_it(allowed: bool | None) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await claim(api, **({} if allowed is None else {"allowVolumeExpansion": allowed}))
         answer = body_of(await api.patch("persistentvolumeclaims", "c", larger("2Gi")))
         assert answer["message"] == f'persistentvolumeclaims "c" is forbidden: {RESIZE}'
@@ -164,14 +164,14 @@ async def test_a_claim_grows_only_where_its_class_allows_it(allowed: bool | None
 
 
 async def test_a_bound_claim_of_an_expandable_class_grows() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await claim(api, allowVolumeExpansion=True)
         grown = body_of(await api.patch("persistentvolumeclaims", "c", larger("2Gi")))
         assert grown["spec"]["resources"]["requests"]["storage"] == "2Gi"
 
 
 async def test_a_claim_that_is_not_bound_cannot_grow() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await claim(api, phase="Pending", allowVolumeExpansion=True)
         answer = body_of(await api.patch("persistentvolumeclaims", "c", larger("2Gi")))
         assert "spec is immutable after creation except resources.requests" in answer["message"]

@@ -8,7 +8,6 @@ import datetime
 import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -17,18 +16,13 @@ import pytest
 from aiohttp import web
 from yarl import URL
 
-from actors import System
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.aggregation.front_proxy import CLIENT_NAME, FrontProxy
 from orchestrator.apiserver.aggregation.reading import read
 from orchestrator.apiserver.certs import make_ca, make_client, make_serving, server_context
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import HttpDoor
-from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.protocol import Identity, Target
-from orchestrator.store.memory_log import MemoryLog
-from orchestrator.store.store import Store
-from tests.apiserver.desk import Desk
+from tests.apiserver.harness import ApiServerHarness
 
 pytestmark = pytest.mark.real_loop
 LOOPBACK = "127.0.0.1"
@@ -66,9 +60,9 @@ async def extension(request: web.BaseRequest) -> web.StreamResponse:
     return web.json_response({**said, "body": body}, status=201 if body else 200)
 
 
-class Stage(NamedTuple):
+class AggregationHarness(NamedTuple):
     session: aiohttp.ClientSession
-    api: Desk
+    api: ApiServerHarness
     service: dict[str, Any]
     proxy: FrontProxy | None
 
@@ -103,7 +97,7 @@ async def serving(tls: ssl.SSLContext) -> AsyncIterator[int]:
 
 
 @asynccontextmanager
-async def stage(folder: Path, *, authorize: bool = False) -> AsyncIterator[Stage]:
+async def start_aggregation(folder: Path, *, authorize: bool = False) -> AsyncIterator[AggregationHarness]:
     now = datetime.datetime.now(datetime.UTC)
     proxies, authority = make_ca(now, "proxies"), make_ca(now, "own")
     client = make_client(proxies, now, CLIENT_NAME)
@@ -112,25 +106,13 @@ async def stage(folder: Path, *, authorize: bool = False) -> AsyncIterator[Stage
     config = ServerConfig(
         authorize=authorize, front_proxy=FrontProxy(proxies.certificate.decode(), client.certificate, client.key)
     )
-    async with serving(tls) as port, System(seed=1) as system:
-        store = await system.spawn(Store, MemoryLog(), name="store")
-        api = await system.spawn(partial(ApiServer, store, config), name="api")
-        made: list[HttpDoor] = []
-
-        def make() -> HttpDoor:
-            made.append(HttpDoor(api, config))
-            return made[-1]
-
-        door = await system.spawn(make, name="door")
-        desk = Desk(system, api)
-        await add_service(desk, port)
-        async with aiohttp.ClientSession(f"http://{LOOPBACK}:{made[0].port}") as session:
-            yield Stage(session, desk, api_service(authority.certificate), config.front_proxy)
-        await system.stop_actor(door)
-        await system.stop_actor(api)
+    async with serving(tls) as port, ApiServerHarness.start(config) as api, api.serve_http(config) as api_port:
+        await add_service(api, port)
+        async with aiohttp.ClientSession(f"http://{LOOPBACK}:{api_port}") as session:
+            yield AggregationHarness(session, api, api_service(authority.certificate), config.front_proxy)
 
 
-async def add_service(api: Desk, port: int) -> None:
+async def add_service(api: ApiServerHarness, port: int) -> None:
     spec = {"ports": [{"name": "api", "port": 7443}]}
     assert (await api.create("services", {"metadata": {"name": "sample-api"}, "spec": spec})).code == 201
     endpoints = {
@@ -155,7 +137,7 @@ def api_service(authorities: bytes) -> dict[str, Any]:
 
 
 async def test_requests_reach_the_server_with_the_identity_of_the_user(tmp_path: Path) -> None:
-    async with stage(tmp_path) as at:
+    async with start_aggregation(tmp_path) as at:
         assert await at.available() == {"status": "True", "reason": "Passed", "message": "all checks passed"}
         forged = {"X-Remote-Group": "system:masters", "X-Remote-Extra-Scopes": "all"}
         url = URL(f"{FLUNDERS}?dryRun=All&a=%2F", encoded=True)
@@ -171,7 +153,7 @@ async def test_requests_reach_the_server_with_the_identity_of_the_user(tmp_path:
 
 
 async def test_components_read_from_the_server_with_their_own_identity(tmp_path: Path) -> None:
-    async with stage(tmp_path) as at:
+    async with start_aggregation(tmp_path) as at:
         await at.available()
         who, clock = Identity("system:serviceaccount:kube-system:reader", ("a",)), at.api.system.clock
         target = Target(GROUP, "v1alpha1", "flunders", "default", "*", "ripe/ness")
@@ -183,7 +165,7 @@ async def test_components_read_from_the_server_with_their_own_identity(tmp_path:
 
 
 async def test_the_caller_needs_permission(tmp_path: Path) -> None:
-    async with stage(tmp_path, authorize=True) as at:
+    async with start_aggregation(tmp_path, authorize=True) as at:
         await at.available()
         async with at.session.get(FLUNDERS) as response:
             message = (await response.json())["message"]
@@ -193,7 +175,7 @@ async def test_the_caller_needs_permission(tmp_path: Path) -> None:
 
 
 async def test_discovery_lists_the_group(tmp_path: Path) -> None:
-    async with stage(tmp_path) as at:
+    async with start_aggregation(tmp_path) as at:
         await at.available()
         names = [group["name"] for group in (await at.json("/apis"))["groups"]]
         assert names.index("storagemigration.k8s.io") < names.index(GROUP) < names.index("metrics.k8s.io")
@@ -212,7 +194,7 @@ async def test_discovery_lists_the_group(tmp_path: Path) -> None:
 
 
 async def test_the_openapi_document_has_its_types(tmp_path: Path) -> None:
-    async with stage(tmp_path) as at:
+    async with start_aggregation(tmp_path) as at:
         before = await at.json("/openapi/v2")
         await at.available()
         found = await at.json("/openapi/v2")
@@ -225,7 +207,7 @@ async def test_the_openapi_document_has_its_types(tmp_path: Path) -> None:
 
 
 async def test_a_deleted_group_is_served_no_more(tmp_path: Path) -> None:
-    async with stage(tmp_path) as at:
+    async with start_aggregation(tmp_path) as at:
         await at.available()
         await at.api.delete("apiservices", NAME)
         async with at.session.get(FLUNDERS) as response:
@@ -248,7 +230,7 @@ def at_port(service: str, port: int) -> dict[str, Any]:
 async def test_a_server_that_cannot_be_reached_is_unavailable(
     tmp_path: Path, change: dict[str, Any], reason: str, message: str
 ) -> None:
-    async with stage(tmp_path) as at:
+    async with start_aggregation(tmp_path) as at:
         at.service["spec"].update(change)
         found = await at.available()
         assert (found["status"], found["reason"]) == ("False", reason)

@@ -16,7 +16,7 @@ from orchestrator.apiserver.audit.policy import read_policy
 from orchestrator.apiserver.audit.settings import AuditSettings, LogSettings
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.door import HttpDoor
-from tests.apiserver.desk import Desk, config_map, desk
+from tests.apiserver.harness import ApiServerHarness, config_map, start_api_server
 
 pytestmark = pytest.mark.real_loop
 POLICY = """
@@ -31,7 +31,7 @@ rules:
 
 
 class Served:
-    def __init__(self, api: Desk, session: aiohttp.ClientSession) -> None:
+    def __init__(self, api: ApiServerHarness, session: aiohttp.ClientSession) -> None:
         self.api = api
         self.session = session
 
@@ -42,7 +42,7 @@ async def served(folder: Path, *, authorize: bool = False) -> AsyncIterator[Serv
     (folder / "policy.yaml").write_text(POLICY)
     audit = AuditSettings(read_policy(folder / "policy.yaml"), LogSettings(str(folder / "audit.log")))
     config = ServerConfig(authorize=authorize, audit=audit)
-    async with desk(config) as api:
+    async with start_api_server(config) as api:
         made = HttpDoor(api.api, config)
         actor = await api.system.spawn(partial(lambda: made), name="door")
         async with aiohttp.ClientSession(f"http://127.0.0.1:{made.port}") as session:

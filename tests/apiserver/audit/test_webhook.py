@@ -13,7 +13,7 @@ from orchestrator.apiserver.audit.policy import read_policy
 from orchestrator.apiserver.audit.settings import AuditSettings, WebhookSettings
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.service import read_service
-from tests.apiserver.desk import Desk, config_map, desk
+from tests.apiserver.harness import ApiServerHarness, config_map, start_api_server
 from tests.apiserver.outside import Outside, outside
 
 pytestmark = pytest.mark.real_loop
@@ -27,11 +27,13 @@ rules:
 
 
 @asynccontextmanager
-async def audited(folder: Path, program: Outside, **more: Any) -> AsyncIterator[Desk]:
+async def audited(folder: Path, program: Outside, **more: Any) -> AsyncIterator[ApiServerHarness]:
     """A server that sends its events to ``program``."""
     (folder / "policy.yaml").write_text(POLICY)
     webhook = WebhookSettings(read_service(program.kubeconfig(folder, "/audit")), **more)
-    async with desk(ServerConfig(audit=AuditSettings(read_policy(folder / "policy.yaml"), webhook=webhook))) as api:
+    async with start_api_server(
+        ServerConfig(audit=AuditSettings(read_policy(folder / "policy.yaml"), webhook=webhook))
+    ) as api:
         yield api
 
 

@@ -10,17 +10,17 @@ import pytest
 from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import Verb
-from tests.apiserver.desk import Desk, body_of, desk, request
+from tests.apiserver.harness import ApiServerHarness, body_of, request, start_api_server
 
 TOKEN = "abcdef.0123456789abcdef"
 
 
-async def review(api: Desk, token: str) -> Any:
+async def review(api: ApiServerHarness, token: str) -> Any:
     asked = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": token}}
     return body_of(await api.ask(request(Verb.CREATE, "tokenreviews", body=asked, namespace="")))["status"]
 
 
-async def keep(api: Desk, kind: str = "bootstrap.kubernetes.io/token", **data: str) -> None:
+async def keep(api: ApiServerHarness, kind: str = "bootstrap.kubernetes.io/token", **data: str) -> None:
     whole = {"token-id": "abcdef", "token-secret": "0123456789abcdef", "usage-bootstrap-authentication": "true", **data}
     encoded = {name.replace("_", "-"): base64.b64encode(text.encode()).decode() for name, text in whole.items()}
     secret = {"metadata": {"name": "bootstrap-token-abcdef"}, "type": kind, "data": encoded}
@@ -28,7 +28,7 @@ async def keep(api: Desk, kind: str = "bootstrap.kubernetes.io/token", **data: s
 
 
 async def test_a_token_is_a_user_with_groups() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await keep(
             api, auth_extra_groups="system:bootstrappers:worker", expiration=rfc3339(api.system.clock.time() + 9)
         )
@@ -52,12 +52,12 @@ async def test_a_token_is_a_user_with_groups() -> None:
     ],
 )
 async def test_a_secret_that_is_no_valid_token_authenticates_nobody(data: dict[str, str]) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await keep(api, **data)
         assert "authenticated" not in await review(api, TOKEN)
 
 
 async def test_bootstrap_tokens_can_be_refused() -> None:
-    async with desk(ServerConfig(bootstrap_tokens=False)) as api:
+    async with start_api_server(ServerConfig(bootstrap_tokens=False)) as api:
         await keep(api)
         assert "authenticated" not in await review(api, TOKEN)

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from orchestrator.apiserver.authentication.configuration import load
 from orchestrator.apiserver.config import ServerConfig
 from tests.apiserver.authentication.test_bootstrap_tokens import review
-from tests.apiserver.desk import desk
+from tests.apiserver.harness import start_api_server
 from tests.apiserver.outside import Outside, outside
 
 pytestmark = pytest.mark.real_loop
@@ -53,7 +53,7 @@ def config(made: Outside, folder: Path, mappings: Any = None, **more: Any) -> Se
 
 
 async def test_a_token_names_user_and_groups(issuer: Outside, tmp_path: Path) -> None:
-    async with desk(config(issuer, tmp_path)) as api:
+    async with start_api_server(config(issuer, tmp_path)) as api:
         found = await review(api, token(issuer, jti="t"))
         extra = {"authentication.kubernetes.io/credential-id": ["JTI=t"]}
         groups = ["oidc:dev", "system:authenticated"]
@@ -77,14 +77,14 @@ async def test_a_token_names_user_and_groups(issuer: Outside, tmp_path: Path) ->
     ],
 )
 async def test_a_wrong_token_is_refused(issuer: Outside, tmp_path: Path, claims: dict[str, Any], why: str) -> None:
-    async with desk(config(issuer, tmp_path)) as api:
+    async with start_api_server(config(issuer, tmp_path)) as api:
         found = await review(api, token(issuer, **claims))
         assert "authenticated" not in found
         assert why in found["error"]
 
 
 async def test_an_unsigned_token_is_refused(issuer: Outside, tmp_path: Path) -> None:
-    async with desk(config(issuer, tmp_path)) as api:
+    async with start_api_server(config(issuer, tmp_path)) as api:
         body = {"iss": issuer.url, "aud": "podium", "sub": "jane", "exp": time.time() + 60}
         assert "unsupported signing algorithm" in (await review(api, jwt.encode(body, None, "none")))["error"]
         symmetric = jwt.encode(body, "x" * 32, "HS256", headers={"kid": "a"})
@@ -93,7 +93,7 @@ async def test_an_unsigned_token_is_refused(issuer: Outside, tmp_path: Path) -> 
 
 async def test_a_new_key_is_fetched(issuer: Outside, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("orchestrator.apiserver.authentication.issuer.REFRESH_SECONDS", 0.0)
-    async with desk(config(issuer, tmp_path)) as api:
+    async with start_api_server(config(issuer, tmp_path)) as api:
         assert (await review(api, token(issuer)))["authenticated"]
         assert "error" in await review(api, token(issuer, "b"))
         serve(issuer, "a", "b")
@@ -102,7 +102,7 @@ async def test_a_new_key_is_fetched(issuer: Outside, tmp_path: Path, monkeypatch
 
 async def test_an_issuer_that_does_not_answer_is_named(issuer: Outside, tmp_path: Path) -> None:
     issuer.answers.clear()
-    async with desk(config(issuer, tmp_path)) as api:
+    async with start_api_server(config(issuer, tmp_path)) as api:
         assert "the server answered 404" in (await review(api, token(issuer)))["error"]
 
 
@@ -116,7 +116,7 @@ async def test_expressions_map_and_check_claims(issuer: Outside, tmp_path: Path)
     rules = [{"expression": "claims.realm.level > 1", "message": "level too low"}]
     users = [{"expression": "!user.username.startsWith('system:')", "message": "reserved"}]
     made = config(issuer, tmp_path, mappings, claimValidationRules=rules, userValidationRules=users)
-    async with desk(made) as api:
+    async with start_api_server(made) as api:
         found = await review(api, token(issuer, roles="a,b", realm={"name": "r", "level": 2}))
         groups = ["a", "b", "system:authenticated"]
         user = {"username": "jane@r", "uid": "jane", "groups": groups, "extra": {"example.com/realm": ["r"]}}
@@ -131,7 +131,7 @@ async def test_expressions_map_and_check_claims(issuer: Outside, tmp_path: Path)
 
 async def test_a_claim_may_be_required(issuer: Outside, tmp_path: Path) -> None:
     made = config(issuer, tmp_path, claimValidationRules=[{"claim": "hd", "requiredValue": "example.com"}])
-    async with desk(made) as api:
+    async with start_api_server(made) as api:
         assert "required claim hd not present" in (await review(api, token(issuer)))["error"]
         assert "does not match" in (await review(api, token(issuer, hd="other")))["error"]
         assert (await review(api, token(issuer, hd="example.com")))["authenticated"]

@@ -8,7 +8,7 @@ import pytest
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flags import server_settings
 from tests.apiserver.authentication.test_bootstrap_tokens import review
-from tests.apiserver.desk import desk
+from tests.apiserver.harness import start_api_server
 from tests.apiserver.outside import outside
 
 pytestmark = pytest.mark.real_loop
@@ -25,7 +25,7 @@ async def test_a_service_outside_knows_tokens(tmp_path: Path) -> None:
         program.answers["/authenticate"] = known
         path = str(program.kubeconfig(tmp_path, "/authenticate"))
         settings = server_settings({"authentication-token-webhook-config-file": path})
-        async with desk(ServerConfig(**settings)) as api:
+        async with start_api_server(ServerConfig(**settings)) as api:
             found = await review(api, "good")
             assert found["user"] == {"username": "jane", "uid": "7", "groups": ["dev", "system:authenticated"]}
             await review(api, "good")

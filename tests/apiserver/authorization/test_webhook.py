@@ -11,7 +11,7 @@ import yaml
 from orchestrator.apiserver.authorization.configuration import load
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import Identity, Verb
-from tests.apiserver.desk import Desk, body_of, desk, request
+from tests.apiserver.harness import ApiServerHarness, body_of, request, start_api_server
 from tests.apiserver.outside import Outside, outside
 from tests.apiserver.special.test_claim_status import GPU, allocated_claim, change, report
 
@@ -19,8 +19,8 @@ pytestmark = pytest.mark.real_loop
 RBAC = {"type": "RBAC", "name": "rbac"}
 
 
-def user(api: Desk, name: str, *groups: str) -> Desk:
-    return Desk(api.system, api.api, Identity(name, groups, remote=True))
+def user(api: ApiServerHarness, name: str, *groups: str) -> ApiServerHarness:
+    return ApiServerHarness(api.system, api.api, Identity(name, groups, remote=True))
 
 
 def config(program: Outside, folder: Path, *others: Any, **more: Any) -> ServerConfig:
@@ -48,7 +48,7 @@ def rule(body: Any) -> Any:
 async def test_a_webhook_allows_denies_or_leaves_it_to_others(tmp_path: Path) -> None:
     async with outside(tmp_path) as program:
         program.answers["/authorize"] = rule
-        async with desk(config(program, tmp_path, RBAC)) as api:
+        async with start_api_server(config(program, tmp_path, RBAC)) as api:
             get = request(Verb.GET, "serviceaccounts", "default")
             assert (await user(api, "jane").ask(get)).code == 200
             assert (await user(api, "jane").ask(get)).code == 200
@@ -78,7 +78,7 @@ async def test_a_webhook_decides_about_the_parts_of_a_claims_status(tmp_path: Pa
 
     async with outside(tmp_path) as program:
         program.answers["/authorize"] = all_but_binding
-        async with desk(config(program, tmp_path, RBAC)) as api:
+        async with start_api_server(config(program, tmp_path, RBAC)) as api:
             await allocated_claim(api)
             assert (await change(user(api, "jane"), devices=[report(GPU)])).code == 200
             asked = program.asked[-1][1]["spec"]["resourceAttributes"]
@@ -92,7 +92,7 @@ async def test_conditions_decide_who_is_asked(tmp_path: Path) -> None:
     conditions = [{"expression": "has(request.resourceAttributes) && request.resourceAttributes.verb != 'get'"}]
     async with outside(tmp_path) as program:
         program.answers["/authorize"] = rule
-        async with desk(config(program, tmp_path, matchConditions=conditions)) as api:
+        async with start_api_server(config(program, tmp_path, matchConditions=conditions)) as api:
             assert (await user(api, "jane").ask(request(Verb.GET, "serviceaccounts", "default"))).code == 403
             assert not program.asked
             assert (await user(api, "jane").list("serviceaccounts")).code == 200
@@ -101,7 +101,10 @@ async def test_conditions_decide_who_is_asked(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("policy", "code"), [("NoOpinion", 200), ("Deny", 403)])
 async def test_the_failure_policy_decides_without_an_answer(tmp_path: Path, policy: str, code: int) -> None:
     always = {"type": "AlwaysAllow", "name": "all"}
-    async with outside(tmp_path) as program, desk(config(program, tmp_path, always, failurePolicy=policy)) as api:
+    async with (
+        outside(tmp_path) as program,
+        start_api_server(config(program, tmp_path, always, failurePolicy=policy)) as api,
+    ):
         assert (await user(api, "jane").list("pods")).code == code
 
 

@@ -20,7 +20,7 @@ from aiohttp import web
 
 from orchestrator.apiserver.certs import Pair, make_ca, make_serving
 from orchestrator.client.protocol import Options, PatchType, Request, Response, Verb
-from tests.apiserver.desk import Desk, request
+from tests.apiserver.harness import ApiServerHarness, request
 
 Object = dict[str, Any]
 TEXT = {"type": "string"}
@@ -133,7 +133,7 @@ def widget(name: str, version: str = "v1", **spec: Any) -> Object:
 class Versioned:
     """Asks for widgets in one version."""
 
-    def __init__(self, api: Desk, version: str) -> None:
+    def __init__(self, api: ApiServerHarness, version: str) -> None:
         self.api = api
         self.version = version
 

@@ -23,31 +23,31 @@ from tests.apiserver.conversion.converting import (
     widget,
     widgets,
 )
-from tests.apiserver.desk import Desk, body_of, define, desk
+from tests.apiserver.harness import ApiServerHarness, body_of, define, start_api_server
 
 pytestmark = pytest.mark.real_loop
 
 
 @pytest.fixture
-async def api() -> AsyncIterator[Desk]:
-    async with desk() as made:
+async def api() -> AsyncIterator[ApiServerHarness]:
+    async with start_api_server() as made:
         yield made
 
 
 @pytest.fixture
-async def program(tmp_path: Path, api: Desk) -> AsyncIterator[ConversionProgram]:
+async def program(tmp_path: Path, api: ApiServerHarness) -> AsyncIterator[ConversionProgram]:
     async with conversion_program(tmp_path) as made:
         await define(api, widgets(made.config))
         yield made
 
 
 @pytest.fixture
-def v1(api: Desk, program: ConversionProgram) -> Versioned:
+def v1(api: ApiServerHarness, program: ConversionProgram) -> Versioned:
     return Versioned(api, "v1")
 
 
 @pytest.fixture
-def v2(api: Desk, program: ConversionProgram) -> Versioned:
+def v2(api: ApiServerHarness, program: ConversionProgram) -> Versioned:
     return Versioned(api, "v2")
 
 
@@ -56,7 +56,7 @@ def spec(response: Response) -> Any:
     return body_of(response)["spec"]
 
 
-async def stored(api: Desk, name: str) -> Any:
+async def stored(api: ApiServerHarness, name: str) -> Any:
     assert api.store is not None
     value = (await api.store.ask(Get([f"example.com/widgets/default/{name}"]))).values[0]
     return encoded_of(value).decode()
@@ -74,7 +74,7 @@ async def test_an_object_is_read_in_both_versions(v1: Versioned, v2: Versioned, 
     assert asked["objects"][0]["spec"] == {"hostPort": "h:1"}
 
 
-async def test_an_object_is_written_in_the_stored_version(api: Desk, v1: Versioned, v2: Versioned) -> None:
+async def test_an_object_is_written_in_the_stored_version(api: ApiServerHarness, v1: Versioned, v2: Versioned) -> None:
     made = await v2.create("a", host="h", port="2")
     assert (made.code, spec(made)) == (201, {"host": "h", "port": "2"})
     assert (await stored(api, "a"))["spec"] == {"hostPort": "h:2"}
@@ -87,7 +87,9 @@ async def test_an_object_is_written_in_the_stored_version(api: Desk, v1: Version
     assert spec(await v1.get("a")) == {"hostPort": "other:3"}
 
 
-async def test_server_side_apply_and_status_work_in_both_versions(api: Desk, v1: Versioned, v2: Versioned) -> None:
+async def test_server_side_apply_and_status_work_in_both_versions(
+    api: ApiServerHarness, v1: Versioned, v2: Versioned
+) -> None:
     options = Options(field_manager="me")
     applied = await v2.patch("a", widget("a", "v2", host="h", port="1"), PatchType.APPLY, options=options)
     assert (applied.code, spec(applied)) == (201, {"host": "h", "port": "1"})
@@ -117,7 +119,9 @@ async def test_a_collection_is_deleted_in_any_version(v1: Versioned, v2: Version
     assert [item.decode_metadata()["name"] for item in (await v1.list()).items or ()] == ["b"]
 
 
-async def test_a_write_without_a_change_asks_nobody(api: Desk, v2: Versioned, program: ConversionProgram) -> None:
+async def test_a_write_without_a_change_asks_nobody(
+    api: ApiServerHarness, v2: Versioned, program: ConversionProgram
+) -> None:
     made = body_of(await v2.create("a", host="h", port="1"))
     await v2.get("a")
     count = len(program.asked)
@@ -137,7 +141,7 @@ async def test_a_list_needs_one_review(v1: Versioned, v2: Versioned, program: Co
     assert len(program.asked) == 1, "what was converted is kept"
 
 
-async def test_a_watch_sees_its_version(api: Desk, v1: Versioned, v2: Versioned) -> None:
+async def test_a_watch_sees_its_version(api: ApiServerHarness, v1: Versioned, v2: Versioned) -> None:
     await v1.create("old", hostPort="a:1")
     frames: asyncio.Queue[Any] = asyncio.Queue()
     asked = v2.request(Verb.WATCH, options=Options(field_selector="spec.port=1"))
@@ -154,7 +158,9 @@ async def test_a_watch_sees_its_version(api: Desk, v1: Versioned, v2: Versioned)
     assert events == [(True, False, "new", False), (False, True, "new", False), (False, True, "old", False)]
 
 
-async def test_a_watch_ends_when_the_webhook_fails(api: Desk, v1: Versioned, v2: Versioned, program: Any) -> None:
+async def test_a_watch_ends_when_the_webhook_fails(
+    api: ApiServerHarness, v1: Versioned, v2: Versioned, program: Any
+) -> None:
     frames: asyncio.Queue[Any] = asyncio.Queue()
     await api.watch_with(v2.request(Verb.WATCH), frames)
     program.answer = lambda asked: {"result": {"status": "Failure", "message": "out of order"}}
@@ -165,7 +171,7 @@ async def test_a_watch_ends_when_the_webhook_fails(api: Desk, v1: Versioned, v2:
 
 
 async def test_a_delete_with_finalizers_shows_the_object_in_the_requested_version(
-    v1: Versioned, v2: Versioned, api: Desk
+    v1: Versioned, v2: Versioned, api: ApiServerHarness
 ) -> None:
     body = widget("a", hostPort="h:1")
     body["metadata"]["finalizers"] = ["example.com/hold"]
@@ -180,7 +186,7 @@ async def test_a_delete_with_finalizers_shows_the_object_in_the_requested_versio
 
 
 async def test_objects_of_an_old_storage_version_are_converted(
-    api: Desk, v1: Versioned, v2: Versioned, program: ConversionProgram
+    api: ApiServerHarness, v1: Versioned, v2: Versioned, program: ConversionProgram
 ) -> None:
     await v1.create("old", hostPort="h:1")
     versions = (await api.get("customresourcedefinitions", "widgets.example.com"))["spec"]["versions"]
@@ -261,7 +267,9 @@ async def test_only_labels_and_annotations_can_change(v1: Versioned, v2: Version
     assert body_of(await v2.get("a"))["metadata"] == {**made, "labels": {"x": "y"}}
 
 
-async def test_a_webhook_that_nobody_serves_stops_only_what_needs_it(api: Desk, program: ConversionProgram) -> None:
+async def test_a_webhook_that_nobody_serves_stops_only_what_needs_it(
+    api: ApiServerHarness, program: ConversionProgram
+) -> None:
     v1, v2 = Versioned(api, "v1"), Versioned(api, "v2")
     await v1.create("a", hostPort="h:1")
     with socket.create_server(("127.0.0.1", 0)) as probe:
@@ -278,7 +286,7 @@ async def test_a_webhook_that_nobody_serves_stops_only_what_needs_it(api: Desk, 
     assert (await v2.create("b", host="h")).code == 500
 
 
-async def test_the_first_version_of_the_protocol_is_spoken_too(tmp_path: Path, api: Desk) -> None:
+async def test_the_first_version_of_the_protocol_is_spoken_too(tmp_path: Path, api: ApiServerHarness) -> None:
     async with conversion_program(tmp_path) as program:
         await define(api, widgets(program.config, conversionReviewVersions=["v0", "v1beta1", "v1"]))
         await Versioned(api, "v1").create("a", hostPort="h:1")
@@ -287,7 +295,7 @@ async def test_the_first_version_of_the_protocol_is_spoken_too(tmp_path: Path, a
 
 
 async def test_admission_webhooks_see_the_version_of_their_rules(
-    tmp_path: Path, api: Desk, v1: Versioned, v2: Versioned
+    tmp_path: Path, api: ApiServerHarness, v1: Versioned, v2: Versioned
 ) -> None:
     """A webhook for ``v2`` is called for a request in ``v1``, and what it changes arrives in ``v1``."""
     rules = [rule("widgets", group="example.com", version="v2")]
@@ -306,7 +314,9 @@ async def test_admission_webhooks_see_the_version_of_their_rules(
         assert spec(await v2.get("a")) == {"host": "h", "port": "9"}
 
 
-async def test_admission_policies_see_the_version_of_their_rules(api: Desk, v1: Versioned, v2: Versioned) -> None:
+async def test_admission_policies_see_the_version_of_their_rules(
+    api: ApiServerHarness, v1: Versioned, v2: Versioned
+) -> None:
     rule_of = {"apiGroups": ["example.com"], "apiVersions": ["v2"], "resources": ["widgets"], "operations": ["*"]}
     policy = {
         "metadata": {"name": "p"},

@@ -16,19 +16,19 @@ from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.protocol import Identity
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.store import Store
-from tests.apiserver.desk import Desk, body_of, desk
+from tests.apiserver.harness import ApiServerHarness, body_of, start_api_server
 
 pytestmark = pytest.mark.real_loop
 HEADERS = ("X-Kubernetes-PF-FlowSchema-UID", "X-Kubernetes-PF-PriorityLevel-UID")
 
 
 @pytest.fixture
-async def api() -> AsyncIterator[Desk]:
-    async with desk(ServerConfig(authorize=False)) as api:
+async def api() -> AsyncIterator[ApiServerHarness]:
+    async with start_api_server(ServerConfig(authorize=False)) as api:
         yield api
 
 
-async def add(api: Desk, name: str, shares: int) -> tuple[str, str]:
+async def add(api: ApiServerHarness, name: str, shares: int) -> tuple[str, str]:
     """A schema with a level of its own, for the user of this name."""
     limited = {"nominalConcurrencyShares": shares, "borrowingLimitPercent": 0, "limitResponse": {"type": "Reject"}}
     level = {"metadata": {"name": name}, "spec": {"type": "Limited", "limited": limited}}
@@ -49,7 +49,7 @@ LEVELS = "prioritylevelconfigurations"
 
 
 @pytest.mark.parametrize("path", ["/version", "/api/v1/namespaces", "/api/v1/pods?watch=true&timeoutSeconds=1"])
-async def test_a_response_names_schema_and_level(api: Desk, path: str) -> None:
+async def test_a_response_names_schema_and_level(api: ApiServerHarness, path: str) -> None:
     made = HttpDoor(api.api, ServerConfig(authorize=False))
     actor = await api.system.spawn(partial(lambda: made), name="door")
     uids = await add(api, "jane", 10)
@@ -65,13 +65,15 @@ async def test_a_response_names_schema_and_level(api: Desk, path: str) -> None:
     await api.system.stop_actor(actor)
 
 
-async def test_a_level_without_seats_refuses(api: Desk) -> None:
+async def test_a_level_without_seats_refuses(api: ApiServerHarness) -> None:
     await add(api, "jane", 0)
-    jane = Desk(api.system, api.api, Identity("jane", remote=True))
+    jane = ApiServerHarness(api.system, api.api, Identity("jane", remote=True))
     refused = await jane.list("pods")
     assert (refused.code, body_of(refused)["reason"]) == (429, "TooManyRequests")
     assert (
-        await Desk(api.system, api.api, Identity("joe", ("system:authenticated",), remote=True)).list("pods")
+        await ApiServerHarness(api.system, api.api, Identity("joe", ("system:authenticated",), remote=True)).list(
+            "pods"
+        )
     ).code == 200
     assert (await api.as_("jane").list("pods")).code == 200, "components are not limited by the objects"
     spec = {"spec": {"limited": {"nominalConcurrencyShares": 5}}}
@@ -79,9 +81,9 @@ async def test_a_level_without_seats_refuses(api: Desk) -> None:
     assert (await jane.list("pods")).code == 200
 
 
-async def test_a_schema_says_whether_its_level_exists(api: Desk) -> None:
+async def test_a_schema_says_whether_its_level_exists(api: ApiServerHarness) -> None:
     await add(api, "jane", 1)
-    jane = Desk(api.system, api.api, Identity("jane", ("system:authenticated",), remote=True))
+    jane = ApiServerHarness(api.system, api.api, Identity("jane", ("system:authenticated",), remote=True))
 
     async def missing() -> str:
         await jane.list("pods")
@@ -95,9 +97,9 @@ async def test_a_schema_says_whether_its_level_exists(api: Desk) -> None:
 
 
 async def test_flow_control_can_be_turned_off() -> None:
-    async with desk(ServerConfig(authorize=False, seats=0)) as api:
+    async with start_api_server(ServerConfig(authorize=False, seats=0)) as api:
         await add(api, "jane", 0)
-        assert (await Desk(api.system, api.api, Identity("jane", remote=True)).list("pods")).code == 200
+        assert (await ApiServerHarness(api.system, api.api, Identity("jane", remote=True)).list("pods")).code == 200
 
 
 async def test_default_objects_follow_the_version_unless_users_change_them() -> None:
@@ -106,7 +108,7 @@ async def test_default_objects_follow_the_version_unless_users_change_them() -> 
         store = await system.spawn(Store, MemoryLog(), name="store")
         make = partial(ApiServer, store, ServerConfig())
         first = await system.spawn(make, name="first")
-        api = Desk(system, first)
+        api = ApiServerHarness(system, first)
         for name in ("service-accounts", "global-default"):
             await api.patch("flowschemas", name, {"spec": {"matchingPrecedence": 77}})
         mine = {"metadata": {"annotations": {AUTO_UPDATE: "false"}}}
@@ -115,7 +117,7 @@ async def test_default_objects_follow_the_version_unless_users_change_them() -> 
         old = {"metadata": {"name": "endpoint-controller", "annotations": {AUTO_UPDATE: "true"}}, "spec": spec}
         assert (await api.create("flowschemas", old)).code == 201
         await system.stop_actor(first)
-        api = Desk(system, await system.spawn(make, name="second"))
+        api = ApiServerHarness(system, await system.spawn(make, name="second"))
         assert (await api.get("flowschemas", "service-accounts"))["spec"]["matchingPrecedence"] == 9000
         assert (await api.get("flowschemas", "global-default"))["spec"]["matchingPrecedence"] == 77
         assert (await api.get("flowschemas", "endpoint-controller"))["code"] == 404

@@ -15,7 +15,7 @@ from orchestrator.api.schema import schema
 from orchestrator.apiserver.http.binary import has_protobuf
 from orchestrator.apiserver.http.negotiation import PROTOBUF, parse_media_type
 from tests.api.custom.definitions import definition
-from tests.apiserver.desk import config_map
+from tests.apiserver.harness import config_map
 from tests.apiserver.http.test_door import door
 
 pytestmark = pytest.mark.real_loop

@@ -15,8 +15,8 @@ from orchestrator.apimachinery.copying import deep
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.plain import Document, plain_document
 from tests.api.custom.definitions import definition
-from tests.apiserver.desk import define
-from tests.apiserver.http.test_door import door_and_desk
+from tests.apiserver.harness import define
+from tests.apiserver.http.test_door import start_http_server
 from tests.apiserver.reads.test_selectable_fields import WIDGETS
 
 pytestmark = pytest.mark.real_loop
@@ -31,7 +31,7 @@ async def read(response: Any) -> list[str]:
 
 
 async def test_a_watch_ends_when_its_version_is_served_no_more() -> None:
-    async with door_and_desk() as (session, api):
+    async with start_http_server() as (session, api):
         await define(api, WIDGETS)
         async with session.get(WHERE.format("v1")) as first, session.get(WHERE.format("v2")) as second:
             await api.create("widgets", {"metadata": {"name": "a"}})
@@ -49,7 +49,7 @@ async def test_a_watch_ends_when_its_version_is_served_no_more() -> None:
 
 
 async def test_a_watch_ends_with_its_definition() -> None:
-    async with door_and_desk() as (session, api):
+    async with start_http_server() as (session, api):
         await define(api, WIDGETS)
         async with session.get(WHERE.format("v1")) as response:
             await api.create("widgets", {"metadata": {"name": "a"}})
@@ -80,7 +80,7 @@ def test_only_the_current_documents_are_kept() -> None:
 
 
 async def test_a_deprecated_version_warns() -> None:
-    async with door_and_desk() as (session, api):
+    async with start_http_server() as (session, api):
         changed = deep(WIDGETS)
         changed["spec"]["versions"][0]["deprecated"] = True
         await define(api, changed)

@@ -5,17 +5,16 @@ import io
 import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from functools import partial
 from typing import Any
 
 import aiohttp
 import pytest
 
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import STOP_SECONDS, HttpDoor
+from orchestrator.apiserver.http.door import STOP_SECONDS
 from orchestrator.ui.routes import list_ui_routes
 from tests.api.custom.definitions import definition
-from tests.apiserver.desk import Desk, config_map, define, desk
+from tests.apiserver.harness import ApiServerHarness, config_map, define, start_api_server
 
 pytestmark = pytest.mark.real_loop
 TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
@@ -24,24 +23,19 @@ TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 @asynccontextmanager
 async def door() -> AsyncIterator[aiohttp.ClientSession]:
     """A session with the door of a server that authorizes everybody."""
-    async with door_and_desk() as (session, _):
+    async with start_http_server() as (session, _):
         yield session
 
 
 @asynccontextmanager
-async def door_and_desk() -> AsyncIterator[tuple[aiohttp.ClientSession, Desk]]:
+async def start_http_server() -> AsyncIterator[tuple[aiohttp.ClientSession, ApiServerHarness]]:
     config = ServerConfig(authorize=False)
-    async with desk(config) as api:
-        made: list[HttpDoor] = []
-
-        def make() -> HttpDoor:
-            made.append(HttpDoor(api.api, config, extra_routes=list_ui_routes()))
-            return made[-1]
-
-        actor = await api.system.spawn(partial(make), name="door")
-        async with aiohttp.ClientSession(f"http://127.0.0.1:{made[0].port}") as session:
-            yield session, api
-        await api.system.stop_actor(actor)
+    async with (
+        start_api_server(config) as api,
+        api.serve_http(config, extra_routes=list_ui_routes()) as port,
+        aiohttp.ClientSession(f"http://127.0.0.1:{port}") as session,
+    ):
+        yield session, api
 
 
 async def fetch(session: aiohttp.ClientSession, path: str, method: str = "GET", **more: Any) -> tuple[int, Any]:
@@ -90,7 +84,7 @@ async def test_initial_events_end_with_their_bookmark() -> None:
 
 @pytest.mark.parametrize("selector", ["", "&labelSelector=a%3Db"])
 async def test_a_watch_from_an_expired_revision_gets_an_error_event(selector: str) -> None:
-    async with door_and_desk() as (session, api):
+    async with start_http_server() as (session, api):
         where = "/api/v1/namespaces/default/configmaps"
         _, first = await fetch(session, where, "POST", json=config_map("a"))
         await fetch(session, where, "POST", json=config_map("b"))
@@ -110,7 +104,7 @@ async def test_a_watch_from_a_revision_that_does_not_exist_yet_gets_an_error_eve
 
 
 async def test_a_watch_ends_in_order_when_the_door_stops() -> None:
-    async with door_and_desk() as (session, api), session.get("/api/v1/namespaces?watch=true") as response:
+    async with start_http_server() as (session, api), session.get("/api/v1/namespaces?watch=true") as response:
         await response.content.readline()
         async with asyncio.timeout(STOP_SECONDS):
             await api.system.stop_actor(api.system.ref("door"))
@@ -193,7 +187,7 @@ async def test_a_deleted_collection_is_listed_in_the_requested_version() -> None
 
 @pytest.mark.slow
 async def test_a_strategic_patch_of_a_custom_object_is_refused_before_its_options() -> None:
-    async with door_and_desk() as (session, api):
+    async with start_http_server() as (session, api):
         defined = definition()
         await define(api, defined)
         where = f"/apis/{defined['spec']['group']}/v1/namespaces/default/crontabs/a?fieldValidation=Maybe"

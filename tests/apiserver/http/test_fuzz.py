@@ -7,16 +7,14 @@ import json
 import random
 from collections.abc import Iterator
 from copy import deepcopy
-from functools import partial
 from typing import Any
 from urllib.parse import quote
 
 import pytest
 
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import HttpDoor
 from orchestrator.apiserver.http.query import FIELDS
-from tests.apiserver.desk import desk
+from tests.apiserver.harness import start_api_server
 from tests.oracle.cases import Case, setup
 from tests.oracle.groups import GROUPS
 
@@ -178,20 +176,12 @@ async def test_no_request_is_answered_with_an_error_of_ours() -> None:
     cases = corpus()
     config = ServerConfig(authorize=False)
     wrong: list[tuple[bytes, bytes]] = []
-    async with desk(config) as api:
-        made: list[HttpDoor] = []
-
-        def make() -> HttpDoor:
-            made.append(HttpDoor(api.api, config))
-            return made[-1]
-
-        actor = await api.system.spawn(partial(make), name="door")
+    async with start_api_server(config) as api, api.serve_http(config) as port:
         for case in setup():
-            await code_of(made[0].port, request_of(case, random.Random(0)))
+            await code_of(port, request_of(case, random.Random(0)))
         for position in range(REQUESTS):
             request = request_of(cases[position % len(cases)] if position % 2 else source.choice(cases), source)
-            code, answer = await code_of(made[0].port, request)
+            code, answer = await code_of(port, request)
             if code >= 500 and code not in (503, 504):
                 wrong.append((request[:700], answer))
-        await api.system.stop_actor(actor)
     assert not wrong, f"seed {SEED}: {len(wrong)} answers, the first: {wrong[0]}"

@@ -6,8 +6,8 @@ import aiohttp
 import pytest
 
 from orchestrator.apiserver.http.sockets import offered
-from tests.apiserver.desk import config_map
-from tests.apiserver.http.test_door import door, door_and_desk, fetch
+from tests.apiserver.harness import config_map
+from tests.apiserver.http.test_door import door, fetch, start_http_server
 
 pytestmark = pytest.mark.real_loop
 WHERE = "/api/v1/namespaces/default/configmaps"
@@ -33,7 +33,7 @@ def test_the_protocol_with_the_token_is_not_offered_back() -> None:
 
 
 async def test_a_watch_from_an_expired_revision_sends_an_error_event() -> None:
-    async with door_and_desk() as (session, api):
+    async with start_http_server() as (session, api):
         _, first = await fetch(session, WHERE, "POST", json=config_map("a"))
         await fetch(session, WHERE, "POST", json=config_map("b"))
         await api.compact()

@@ -22,7 +22,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS, SERVICEACCOUNTS, Kind
 from orchestrator.composition.identities import node
 from tests.apiserver.kubelet import StreamKubelet
-from tests.controllers.served import served
+from tests.controllers.control_plane import start_control_plane
 
 pytestmark = pytest.mark.real_loop
 LOOPBACK = "127.0.0.1"
@@ -30,7 +30,7 @@ ROLES = Kind("rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole", n
 BINDINGS = Kind("rbac.authorization.k8s.io", "v1", "clusterrolebindings", "ClusterRoleBinding", namespaced=False)
 
 
-class Stage(NamedTuple):
+class KubeletPortHarness(NamedTuple):
     client: Client
     session: aiohttp.ClientSession
     admin: ssl.SSLContext
@@ -56,14 +56,14 @@ class Stage(NamedTuple):
 
 
 @asynccontextmanager
-async def stage(folder: Path) -> AsyncIterator[Stage]:
+async def start_kubelet_port(folder: Path) -> AsyncIterator[KubeletPortHarness]:
     now = datetime.datetime.now(datetime.UTC)
     ca = make_ca(now)
     make_client(ca, now, "root", ["system:masters"]).save(folder, "admin")
     tls = partial(server_context, make_serving(ca, now, [LOOPBACK]), ca, folder)
     admin, anybody = (ssl.create_default_context(cadata=ca.certificate.decode()) for _ in range(2))
     admin.load_cert_chain(folder / "admin.crt", folder / "admin.key")
-    async with served() as at:
+    async with start_control_plane() as at:
         kubelet = await at.system.spawn(StreamKubelet)
         with socket.create_server((LOOPBACK, 0)) as listener:
             listener.setblocking(False)
@@ -71,7 +71,7 @@ async def stage(folder: Path) -> AsyncIterator[Stage]:
             port = await at.system.spawn(KubeletPort, at.api, client, backend, listener, tls, restart=temporary)
             await add_pod(at.client)
             async with aiohttp.ClientSession(f"https://{LOOPBACK}:{listener.getsockname()[1]}") as session:
-                yield Stage(at.client, session, admin, anybody)
+                yield KubeletPortHarness(at.client, session, admin, anybody)
             await at.system.stop_actor(port)
 
 
@@ -85,14 +85,14 @@ async def add_pod(client: Client) -> None:
 
 
 async def test_nobody_is_answered_without_valid_credentials(tmp_path: Path) -> None:
-    async with stage(tmp_path) as at:
+    async with start_kubelet_port(tmp_path) as at:
         for path in ("/healthz", "/metrics/resource", "/pods", "/containerLogs/default/web/c", "/unknown"):
             assert await at.get(path) == (401, "Unauthorized")
             assert await at.get(path, "forged") == (401, "Unauthorized")
 
 
 async def test_a_token_opens_what_its_role_names(tmp_path: Path) -> None:
-    async with stage(tmp_path) as at:
+    async with start_kubelet_port(tmp_path) as at:
         scraper = await at.token("scraper", "metrics")
         assert (await at.get("/metrics/resource", scraper))[0] == 200
         assert (await at.get("/metrics/cadvisor", scraper))[0] == 200
@@ -105,7 +105,7 @@ async def test_a_token_opens_what_its_role_names(tmp_path: Path) -> None:
 
 
 async def test_a_client_certificate_opens_logs_and_programs(tmp_path: Path) -> None:
-    async with stage(tmp_path) as at:
+    async with start_kubelet_port(tmp_path) as at:
         assert await at.get("/healthz", admin=True) == (200, "ok")
         assert (await at.get("/runningpods", admin=True))[0] == 200
         assert await at.get("/containerLogs/default/web/c", admin=True) == (200, "line 1\nline 2\n")
@@ -124,7 +124,7 @@ async def test_a_client_certificate_opens_logs_and_programs(tmp_path: Path) -> N
         await forwarded.aclose()
 
 
-async def spoken(at: Stage, path: str, *sent: bytes) -> Any:
+async def spoken(at: KubeletPortHarness, path: str, *sent: bytes) -> Any:
     """The messages of a WebSocket."""
     async with at.session.ws_connect(path, ssl=at.admin, protocols=("v4.channel.k8s.io",)) as talk:
         for data in sent:

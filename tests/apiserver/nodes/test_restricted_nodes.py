@@ -8,20 +8,20 @@ from typing import Any
 import pytest
 
 from orchestrator.client.protocol import Identity, Options, PatchType, Verb
-from tests.apiserver.desk import Desk, body_of, config_map, desk, pod, request
+from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, request, start_api_server
 
 MIRROR = "kubernetes.io/config.mirror"
 
 
-def kubelet(api: Desk, name: str) -> Desk:
+def kubelet(api: ApiServerHarness, name: str) -> ApiServerHarness:
     who = Identity(f"system:node:{name}", ("system:nodes", "system:authenticated"), remote=True)
-    return Desk(api.system, api.api, who)
+    return ApiServerHarness(api.system, api.api, who)
 
 
 @pytest.fixture
-async def api() -> AsyncIterator[Desk]:
+async def api() -> AsyncIterator[ApiServerHarness]:
     """Two nodes. The pod ``web`` on ``n1`` needs the Secret ``used``, the ConfigMap ``used`` and the claim ``disk``."""
-    async with desk() as api:
+    async with start_api_server() as api:
         for name in ("n1", "n2"):
             assert (await api.create("nodes", {"metadata": {"name": name}})).code == 201
         for name in ("used", "other", "stored"):
@@ -73,12 +73,12 @@ def needs() -> dict[str, Any]:
         ("pods", "idle", 403),
     ],
 )
-async def test_a_node_reads_only_what_its_pods_need(api: Desk, resource: str, name: str, code: int) -> None:
+async def test_a_node_reads_only_what_its_pods_need(api: ApiServerHarness, resource: str, name: str, code: int) -> None:
     answer = await kubelet(api, "n1").ask(request(Verb.GET, resource, name))
     assert answer.code == code, body_of(answer)
 
 
-async def test_a_refusal_says_why(api: Desk) -> None:
+async def test_a_refusal_says_why(api: ApiServerHarness) -> None:
     refused = await kubelet(api, "n1").get("secrets", "other")
     assert refused["message"] == (
         'secrets "other" is forbidden: User "system:node:n1" cannot get resource "secrets" in API group "" '
@@ -86,14 +86,14 @@ async def test_a_refusal_says_why(api: Desk) -> None:
     )
 
 
-async def test_what_a_pod_needs_is_lost_with_the_pod(api: Desk) -> None:
+async def test_what_a_pod_needs_is_lost_with_the_pod(api: ApiServerHarness) -> None:
     node = kubelet(api, "n1")
     assert (await node.get("secrets", "used"))["kind"] == "Secret"
     await api.delete("pods", "web", grace_period_seconds=0)
     assert (await node.ask(request(Verb.GET, "secrets", "used"))).code == 403
 
 
-async def test_what_a_new_pod_needs_is_readable_at_once(api: Desk) -> None:
+async def test_what_a_new_pod_needs_is_readable_at_once(api: ApiServerHarness) -> None:
     node = kubelet(api, "n1")
     assert (await node.ask(request(Verb.GET, "secrets", "other"))).code == 403
     volumes = [{"name": "s", "secret": {"secretName": "other"}}]
@@ -101,7 +101,7 @@ async def test_what_a_new_pod_needs_is_readable_at_once(api: Desk) -> None:
     assert (await node.ask(request(Verb.GET, "secrets", "other"))).code == 200
 
 
-async def test_lists_need_a_selector(api: Desk) -> None:
+async def test_lists_need_a_selector(api: ApiServerHarness) -> None:
     node = kubelet(api, "n1")
     assert (await node.list("pods", field_selector="spec.nodeName=n1")).code == 200
     assert (await node.list("pods", field_selector="spec.nodeName=n2")).code == 403
@@ -123,12 +123,12 @@ async def test_lists_need_a_selector(api: Desk) -> None:
         ({"example.k8s.io/x": "yes"}, 403),
     ],
 )
-async def test_a_node_sets_few_labels_of_kubernetes(api: Desk, labels: dict[str, str], code: int) -> None:
+async def test_a_node_sets_few_labels_of_kubernetes(api: ApiServerHarness, labels: dict[str, str], code: int) -> None:
     answer = await kubelet(api, "n1").patch("nodes", "n1", {"metadata": {"labels": labels}})
     assert answer.code == code, body_of(answer)
 
 
-async def test_a_node_changes_neither_its_taints_nor_another_node(api: Desk) -> None:
+async def test_a_node_changes_neither_its_taints_nor_another_node(api: ApiServerHarness) -> None:
     node = kubelet(api, "n1")
     taints = {"spec": {"taints": [{"key": "a", "effect": "NoSchedule"}]}}
     assert "is not allowed to modify taints" in body_of(await node.patch("nodes", "n1", taints))["message"]
@@ -136,7 +136,7 @@ async def test_a_node_changes_neither_its_taints_nor_another_node(api: Desk) -> 
     assert other["message"] == 'nodes "n2" is forbidden: node "n1" is not allowed to modify node "n2"'
 
 
-async def test_a_node_writes_the_status_of_its_own_pods_only(api: Desk) -> None:
+async def test_a_node_writes_the_status_of_its_own_pods_only(api: ApiServerHarness) -> None:
     node = kubelet(api, "n1")
     running = {"status": {"phase": "Running"}}
     strategic = PatchType.STRATEGIC
@@ -149,14 +149,14 @@ async def test_a_node_writes_the_status_of_its_own_pods_only(api: Desk) -> None:
     assert (await node.delete("pods", "web", grace_period_seconds=0)).code == 200
 
 
-async def test_a_node_evicts_its_own_pods_only(api: Desk) -> None:
+async def test_a_node_evicts_its_own_pods_only(api: ApiServerHarness) -> None:
     node = kubelet(api, "n1")
     for name, code in (("idle", 403), ("web", 201)):
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
         assert (await node.ask(request(Verb.CREATE, "pods", name, body=eviction, subresource="eviction"))).code == code
 
 
-async def test_a_node_writes_its_own_lease_only(api: Desk) -> None:
+async def test_a_node_writes_its_own_lease_only(api: ApiServerHarness) -> None:
     node = kubelet(api, "n1")
     for name, namespace, code in (
         ("n1", "kube-node-lease", 201),
@@ -167,7 +167,7 @@ async def test_a_node_writes_its_own_lease_only(api: Desk) -> None:
         assert (await node.create("leases", lease, namespace=namespace)).code == code
 
 
-async def test_a_node_creates_mirror_pods_that_need_nothing(api: Desk) -> None:
+async def test_a_node_creates_mirror_pods_that_need_nothing(api: ApiServerHarness) -> None:
     node = kubelet(api, "n1")
     uid = (await api.get("nodes", "n1"))["metadata"]["uid"]
     owner = {"apiVersion": "v1", "kind": "Node", "name": "n1", "uid": uid, "controller": True}
@@ -189,13 +189,13 @@ async def test_a_node_creates_mirror_pods_that_need_nothing(api: Desk) -> None:
     assert "only create mirror pods" in body_of(await node.create("pods", pod("own", nodeName="n1")))["message"]
 
 
-async def test_podiums_own_nodes_are_trusted(api: Desk) -> None:
+async def test_podiums_own_nodes_are_trusted(api: ApiServerHarness) -> None:
     node = api.as_("system:node:n1", "system:nodes")
     assert (await node.ask(request(Verb.GET, "secrets", "other"))).code == 200
     assert (await node.list("pods")).code == 200
 
 
-async def test_a_review_says_what_a_node_may(api: Desk) -> None:
+async def test_a_review_says_what_a_node_may(api: ApiServerHarness) -> None:
     for name, allowed in (("used", True), ("other", False)):
         asked = {"namespace": "default", "verb": "get", "resource": "secrets", "name": name}
         spec = {"user": "system:node:n1", "groups": ["system:nodes"], "resourceAttributes": asked}
@@ -205,7 +205,7 @@ async def test_a_review_says_what_a_node_may(api: Desk) -> None:
         assert body_of(answer)["status"]["allowed"] is allowed
 
 
-async def test_a_role_for_one_name_permits_to_watch_that_name(api: Desk) -> None:
+async def test_a_role_for_one_name_permits_to_watch_that_name(api: ApiServerHarness) -> None:
     rule = {"apiGroups": [""], "resources": ["secrets"], "verbs": ["list"], "resourceNames": ["used"]}
     await api.create("roles", {"metadata": {"name": "one"}, "rules": [rule]})
     reference = {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "one"}

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from orchestrator.api.core.components import RULES
 from orchestrator.client.protocol import Options, Request, Response, Target, Verb
-from tests.apiserver.desk import Desk, body_of, desk
+from tests.apiserver.harness import ApiServerHarness, body_of, start_api_server
 
 
-async def ask(api: Desk, verb: Verb, name: str = "", fields: str = "") -> Response:
+async def ask(api: ApiServerHarness, verb: Verb, name: str = "", fields: str = "") -> Response:
     target = Target("", "v1", "componentstatuses", "", name)
     return await api.ask(Request(verb, target, options=Options(field_selector=fields)))
 
 
 async def test_the_store_is_reported_healthy() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         (listed,) = (await ask(api, Verb.LIST)).items or ()
         assert RULES[0].row(listed.decode(), 0.0) == ["etcd-0", "Healthy", "ok", ""]
         assert body_of(await ask(api, Verb.GET, "etcd-0")) == listed.decode()

@@ -6,10 +6,10 @@ import pytest
 
 from orchestrator.client.protocol import Options, Verb
 from orchestrator.store.protocol import Changes
-from tests.apiserver.desk import Desk, body_of, config_map, desk, pod, request
+from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, request, start_api_server
 
 
-async def fill(api: Desk, count: int = 5) -> None:
+async def fill(api: ApiServerHarness, count: int = 5) -> None:
     for number in range(count):
         body = config_map(f"c{number}")
         body["metadata"]["labels"] = {"even": str(number % 2 == 0)}
@@ -21,7 +21,7 @@ def names(response: object) -> list[str]:
 
 
 async def test_pages_hold_the_revision_of_the_first() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await fill(api)
         first = await api.list("configmaps", limit=2)
         await api.create("configmaps", config_map("c11"))
@@ -31,7 +31,7 @@ async def test_pages_hold_the_revision_of_the_first() -> None:
 
 
 async def test_a_page_of_selected_objects_is_full() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await fill(api)
         page = await api.list("configmaps", limit=2, label_selector="even=True")
         rest = await api.list("configmaps", limit=2, label_selector="even=True", continue_token=page.continue_token)
@@ -39,21 +39,21 @@ async def test_a_page_of_selected_objects_is_full() -> None:
 
 
 async def test_a_revision_that_is_not_yet_is_a_timeout_with_its_cause() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         answer = body_of(await api.list("configmaps", resource_version="999999"))
         assert answer["code"] == 504
         assert answer["details"]["causes"][0]["reason"] == "ResourceVersionTooLarge"
 
 
 async def test_pods_are_listed_by_their_node() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("pods", pod("a", nodeName="n1"))
         await api.create("pods", pod("b", nodeName="n2"))
         assert names(await api.list("pods", field_selector="spec.nodeName=n2")) == ["b"]
 
 
 async def test_a_watch_begins_where_its_list_ended() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         listed = await api.list("configmaps")
         await api.create("configmaps", config_map("a"))
         granted, frames = await api.watch("configmaps", resource_version=str(listed.revision))
@@ -67,7 +67,7 @@ async def test_a_watch_begins_where_its_list_ended() -> None:
 
 
 async def test_a_watch_without_revision_gives_the_state_first() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await fill(api, 2)
         granted, _ = await api.watch("configmaps", send_initial_events=True, resource_version_match="NotOlderThan")
         assert names(granted) == ["c0", "c1"]
@@ -81,7 +81,7 @@ async def test_a_watch_without_revision_gives_the_state_first() -> None:
 async def test_the_state_before_a_watch_is_what_a_list_selects(
     selector: str, expected: list[str], namespace: str
 ) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("pods", pod("a", nodeName="n1"))
         await api.create("pods", pod("b", nodeName="n2"))
         options = Options(field_selector=selector)
@@ -91,13 +91,13 @@ async def test_the_state_before_a_watch_is_what_a_list_selects(
 
 
 async def test_initial_events_need_their_match() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         granted, _ = await api.watch("configmaps", send_initial_events=True)
         assert granted.code == 422
 
 
 async def test_an_object_that_leaves_the_selection_is_seen_as_deleted() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await fill(api, 1)
         revision = (await api.list("configmaps")).revision
         _, frames = await api.watch("configmaps", resource_version=str(revision), label_selector="even=True")
@@ -107,7 +107,7 @@ async def test_an_object_that_leaves_the_selection_is_seen_as_deleted() -> None:
 
 
 async def test_a_list_whose_revision_was_compacted_goes_on_at_the_current_one() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await fill(api, 10)
         first = await api.list("configmaps", limit=3)
         await api.create("configmaps", config_map("c00"))

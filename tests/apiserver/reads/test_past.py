@@ -13,7 +13,7 @@ from orchestrator.apiserver.door_messages import FindPast, ReadHistory
 from orchestrator.apiserver.reads.history import Chosen
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
 from orchestrator.store.protocol import Committed, Compact, Get, Value
-from tests.apiserver.desk import ADMIN, body_of, encode
+from tests.apiserver.harness import ADMIN, body_of, encode
 
 real_loop = pytest.mark.real_loop
 ROLE = """

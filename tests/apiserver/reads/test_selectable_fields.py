@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from orchestrator.client.protocol import Options, Verb
-from tests.apiserver.desk import Desk, body_of, define, desk, request
+from tests.apiserver.harness import ApiServerHarness, body_of, define, request, start_api_server
 
 
 def version(name: str, field: str, default: str, *, stored: bool) -> dict[str, Any]:
@@ -36,7 +36,7 @@ WIDGETS: dict[str, Any] = {
 }
 
 
-async def create(api: Desk, name: str, **spec: str) -> None:
+async def create(api: ApiServerHarness, name: str, **spec: str) -> None:
     """Create a widget by a request in ``v2``, so that it gets the defaults of this version. Reads apply those of the
     stored version."""
     asked = request(Verb.CREATE, "widgets", body={"metadata": {"name": name}, "spec": spec})
@@ -44,7 +44,7 @@ async def create(api: Desk, name: str, **spec: str) -> None:
     assert (await api.ask(msgspec.structs.replace(asked, target=target))).code == 201
 
 
-async def names(api: Desk, served: str, selector: str) -> list[str] | str:
+async def names(api: ApiServerHarness, served: str, selector: str) -> list[str] | str:
     asked = request(Verb.LIST, "widgets", options=Options(field_selector=selector))
     target = msgspec.structs.replace(asked.target, version=served)
     answer = await api.ask(msgspec.structs.replace(asked, target=target))
@@ -54,7 +54,7 @@ async def names(api: Desk, served: str, selector: str) -> list[str] | str:
 
 
 async def test_each_version_selects_its_own_fields() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await define(api, WIDGETS)
         await create(api, "plain")
         await create(api, "other", new="c")
@@ -66,7 +66,7 @@ async def test_each_version_selects_its_own_fields() -> None:
 
 
 async def test_a_watch_selects_in_its_own_version() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await define(api, WIDGETS)
         asked = request(Verb.WATCH, "widgets", options=Options(field_selector="spec.new=b", resource_version="1"))
         frames: asyncio.Queue[Any] = asyncio.Queue()

@@ -10,7 +10,7 @@ import pytest
 from orchestrator import Cluster
 from orchestrator.apiserver.door_messages import ReadTimeline
 from orchestrator.client.protocol import Identity
-from tests.apiserver.desk import ADMIN
+from tests.apiserver.harness import ADMIN
 from tests.apiserver.reads.test_past import ROLE, secret
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]

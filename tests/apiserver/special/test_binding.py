@@ -3,19 +3,19 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.client.protocol import Verb
-from tests.apiserver.desk import Desk, body_of, desk, pod, request
+from tests.apiserver.harness import ApiServerHarness, body_of, pod, request, start_api_server
 
 
 def binding(name: str, node: str) -> dict[str, Any]:
     return {"metadata": {"name": name}, "target": {"kind": "Node", "name": node}}
 
 
-async def bind(api: Desk, name: str, node: str) -> Any:
+async def bind(api: ApiServerHarness, name: str, node: str) -> Any:
     return body_of(await api.ask(request(Verb.CREATE, "pods", name, body=binding(name, node), subresource="binding")))
 
 
 async def test_a_bound_pod_is_on_its_node_and_scheduled() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("pods", pod("p"))
         assert (await bind(api, "p", "n1"))["status"] == "Success"
         found = await api.get("pods", "p")
@@ -24,7 +24,7 @@ async def test_a_bound_pod_is_on_its_node_and_scheduled() -> None:
 
 
 async def test_a_pod_is_bound_once() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("pods", pod("p"))
         await bind(api, "p", "n1")
         answer = await bind(api, "p", "n2")
@@ -33,7 +33,7 @@ async def test_a_pod_is_bound_once() -> None:
 
 
 async def test_an_eviction_is_refused_by_its_budget() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         body = pod("p", nodeName="n1")
         body["metadata"]["labels"] = {"a": "b"}
         made = body_of(await api.create("pods", body))
@@ -59,7 +59,7 @@ async def test_an_eviction_is_refused_by_its_budget() -> None:
 
 
 async def test_a_service_gets_an_address_and_a_node_port() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         spec = {"type": "NodePort", "selector": {"a": "b"}, "ports": [{"port": 80}]}
         made = body_of(await api.create("services", {"metadata": {"name": "s"}, "spec": spec}))
         assert made["spec"]["clusterIP"].startswith("10.96.")
@@ -67,7 +67,7 @@ async def test_a_service_gets_an_address_and_a_node_port() -> None:
 
 
 async def test_a_service_that_becomes_a_name_gives_its_address_back_and_gets_none() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         service = {"metadata": {"name": "web", "namespace": "default"}, "spec": {"ports": [{"port": 80}]}}
         made = body_of(await api.create("services", {"apiVersion": "v1", "kind": "Service", **service}))
         made["spec"] |= {"type": "ExternalName", "externalName": "example.com"}

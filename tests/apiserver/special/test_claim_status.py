@@ -10,7 +10,7 @@ import pytest
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.special.claim_status import NODE_NAME
 from orchestrator.client.protocol import Identity, Options, PatchType, Response, Verb
-from tests.apiserver.desk import Desk, body_of, desk, request
+from tests.apiserver.harness import ApiServerHarness, body_of, request, start_api_server
 from tests.scheduler.devices.objects import claim
 
 CLAIMS = "resourceclaims"
@@ -23,8 +23,8 @@ ON_NODE = {"matchFields": [BY_NAME]}
 
 
 @pytest.fixture
-async def api() -> AsyncIterator[Desk]:
-    async with desk() as made:
+async def api() -> AsyncIterator[ApiServerHarness]:
+    async with start_api_server() as made:
         await grant(made, "status", "get update patch")
         yield made
 
@@ -38,16 +38,16 @@ def allocation(*terms: Object) -> Object:
     return {"devices": {"results": [report(driver, request="gpu") for driver in (GPU, NIC)]}, **selector}
 
 
-async def allocated_claim(api: Desk, terms: tuple[Object, ...] = (ON_NODE,), **status: Any) -> None:
+async def allocated_claim(api: ApiServerHarness, terms: tuple[Object, ...] = (ON_NODE,), **status: Any) -> None:
     assert (await api.create(CLAIMS, claim("c"))).code == 201
     assert (await change(api, allocation=allocation(*terms), **status)).code == 200
 
 
-async def change(api: Desk, **status: Any) -> Response:
+async def change(api: ApiServerHarness, **status: Any) -> Response:
     return await api.patch(CLAIMS, "c", {"status": status}, subresource="status")
 
 
-async def grant(api: Desk, subresource: str, verbs: str, *names: str, namespace: str = "") -> None:
+async def grant(api: ApiServerHarness, subresource: str, verbs: str, *names: str, namespace: str = "") -> None:
     """Gives the group ``writers`` a permission in the namespace, or else in the whole cluster."""
     rule = {"apiGroups": ["resource.k8s.io"], "resources": [f"{CLAIMS}/{subresource}"], "verbs": verbs.split()}
     role = {"metadata": {"generateName": "r-"}, "rules": [{**rule, "resourceNames": list(names)}]}
@@ -58,8 +58,10 @@ async def grant(api: Desk, subresource: str, verbs: str, *names: str, namespace:
     assert (await api.create(resource, binding, namespace=namespace)).code == 201
 
 
-def writer(api: Desk, user: str = "jane", *nodes: str) -> Desk:
-    return Desk(api.system, api.api, Identity(user, ("writers",), extra={NODE_NAME: list(nodes)} if nodes else {}))
+def writer(api: ApiServerHarness, user: str = "jane", *nodes: str) -> ApiServerHarness:
+    return ApiServerHarness(
+        api.system, api.api, Identity(user, ("writers",), extra={NODE_NAME: list(nodes)} if nodes else {})
+    )
 
 
 def causes(response: Response) -> list[tuple[str, str]]:
@@ -67,7 +69,7 @@ def causes(response: Response) -> list[tuple[str, str]]:
     return [(each["field"], each["message"]) for each in body_of(response)["details"]["causes"]]
 
 
-async def test_an_allocation_is_refused_in_the_words_of_kubernetes(api: Desk) -> None:
+async def test_an_allocation_is_refused_in_the_words_of_kubernetes(api: ApiServerHarness) -> None:
     await api.create(CLAIMS, claim("c"))
     assert causes(await change(writer(api), allocation=allocation())) == [
         (
@@ -81,7 +83,7 @@ async def test_an_allocation_is_refused_in_the_words_of_kubernetes(api: Desk) ->
 
 
 @pytest.mark.parametrize("status", [{"reservedFor": [CONSUMER]}, {"allocation": None}])
-async def test_binding_needs_a_permission_for_all_claims_of_the_cluster(api: Desk, status: Object) -> None:
+async def test_binding_needs_a_permission_for_all_claims_of_the_cluster(api: ApiServerHarness, status: Object) -> None:
     await allocated_claim(api)
     await grant(api, "binding", "patch", namespace="default")
     await grant(api, "binding", "patch", "c")
@@ -90,7 +92,7 @@ async def test_binding_needs_a_permission_for_all_claims_of_the_cluster(api: Des
     assert (await change(writer(api), **status)).code == 200
 
 
-async def test_the_verb_is_that_of_the_request(api: Desk) -> None:
+async def test_the_verb_is_that_of_the_request(api: ApiServerHarness) -> None:
     await allocated_claim(api)
     await grant(api, "binding", "update")
     await grant(api, "driver", "arbitrary-node:update")
@@ -104,7 +106,7 @@ async def test_the_verb_is_that_of_the_request(api: Desk) -> None:
 
 
 @pytest.mark.parametrize("dry_run", [False, True])
-async def test_an_apply_is_checked_as_a_patch(api: Desk, dry_run: bool) -> None:
+async def test_an_apply_is_checked_as_a_patch(api: ApiServerHarness, dry_run: bool) -> None:
     await allocated_claim(api)
     body = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "status": {"devices": [report(GPU)]}}
     options = Options(field_manager="driver", dry_run=dry_run)
@@ -117,7 +119,9 @@ async def test_an_apply_is_checked_as_a_patch(api: Desk, dry_run: bool) -> None:
 
 
 @pytest.mark.parametrize("empty", [None, []])
-async def test_another_order_of_devices_and_empty_lists_are_no_change(api: Desk, empty: list[Object] | None) -> None:
+async def test_another_order_of_devices_and_empty_lists_are_no_change(
+    api: ApiServerHarness, empty: list[Object] | None
+) -> None:
     await allocated_claim(api, devices=[report(GPU), report(NIC)])
     current = await api.get(CLAIMS, "c")
     current["status"] |= {"devices": [report(NIC, conditions=empty), report(GPU)], "reservedFor": empty}
@@ -125,7 +129,7 @@ async def test_another_order_of_devices_and_empty_lists_are_no_change(api: Desk,
     assert (await writer(api).update(CLAIMS, current, "status")).code == 200
 
 
-async def test_each_driver_is_refused_in_the_words_of_kubernetes(api: Desk) -> None:
+async def test_each_driver_is_refused_in_the_words_of_kubernetes(api: ApiServerHarness) -> None:
     await allocated_claim(api)
     assert causes(await change(writer(api, ACCOUNT, "n1"), devices=[report(NIC), report(GPU)])) == [
         (
@@ -149,7 +153,7 @@ async def test_each_driver_is_refused_in_the_words_of_kubernetes(api: Desk) -> N
         ([report(NIC), report(NIC), report(GPU)], 422),
     ],
 )
-async def test_a_driver_changes_only_its_own_entries(api: Desk, devices: list[Object], code: int) -> None:
+async def test_a_driver_changes_only_its_own_entries(api: ApiServerHarness, devices: list[Object], code: int) -> None:
     await allocated_claim(api, devices=[report(GPU), report(NIC)])
     await grant(api, "driver", "arbitrary-node:patch", GPU, namespace="default")
     assert (await change(writer(api), devices=devices)).code == code
@@ -171,20 +175,20 @@ async def test_a_driver_changes_only_its_own_entries(api: Desk, devices: list[Ob
     ],
 )
 async def test_the_associated_verb_is_for_accounts_on_the_one_node_of_the_claim(
-    api: Desk, who: tuple[str, ...], terms: tuple[Object, ...], code: int
+    api: ApiServerHarness, who: tuple[str, ...], terms: tuple[Object, ...], code: int
 ) -> None:
     await allocated_claim(api, terms)
     await grant(api, "driver", "associated-node:patch")
     assert (await change(writer(api, *who), devices=[report(GPU)])).code == code
 
 
-async def test_the_arbitrary_verb_also_serves_on_the_node_of_the_claim(api: Desk) -> None:
+async def test_the_arbitrary_verb_also_serves_on_the_node_of_the_claim(api: ApiServerHarness) -> None:
     await allocated_claim(api)
     await grant(api, "driver", "arbitrary-node:patch")
     assert (await change(writer(api, ACCOUNT, "n1"), devices=[report(GPU)])).code == 200
 
 
-async def test_missing_permissions_come_before_the_other_errors(api: Desk) -> None:
+async def test_missing_permissions_come_before_the_other_errors(api: ApiServerHarness) -> None:
     await allocated_claim(api)
     found = causes(await change(writer(api), reservedFor=[CONSUMER, CONSUMER]))
     assert [field for field, _ in found] == ["status.allocation", "status.reservedFor[1]"]
@@ -193,21 +197,21 @@ async def test_missing_permissions_come_before_the_other_errors(api: Desk) -> No
 @pytest.mark.parametrize(
     "user", ["system:kube-scheduler", "system:serviceaccount:kube-system:resource-claim-controller"]
 )
-async def test_the_default_roles_bind_and_deallocate_but_report_no_devices(api: Desk, user: str) -> None:
+async def test_the_default_roles_bind_and_deallocate_but_report_no_devices(api: ApiServerHarness, user: str) -> None:
     await allocated_claim(api, devices=[report(GPU)])
     assert (await change(api.as_(user), reservedFor=[CONSUMER])).code == 200
     assert (await change(api.as_(user), devices=None)).code == 422
     assert (await api.as_(user).update(CLAIMS, await api.get(CLAIMS, "c") | {"status": {}}, "status")).code == 200
 
 
-async def test_deallocation_drops_what_the_drivers_reported(api: Desk) -> None:
+async def test_deallocation_drops_what_the_drivers_reported(api: ApiServerHarness) -> None:
     await allocated_claim(api, devices=[report(GPU), report(NIC)])
     assert (await change(api.as_("system:kube-scheduler"), allocation=None)).code == 200
     assert not (await api.get(CLAIMS, "c")).get("status")
 
 
 @pytest.mark.parametrize("stray", [report("other.example.com"), report(GPU, shareID=SHARE)])
-async def test_deallocation_refuses_a_device_that_was_never_allocated(api: Desk, stray: Object) -> None:
+async def test_deallocation_refuses_a_device_that_was_never_allocated(api: ApiServerHarness, stray: Object) -> None:
     await allocated_claim(api, devices=[report(GPU)])
     before = await api.get(CLAIMS, "c")
     found = causes(await change(api, allocation=None, devices=[report(GPU), stray]))

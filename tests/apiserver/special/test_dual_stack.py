@@ -16,7 +16,7 @@ from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.protocol import Response
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.store import Store
-from tests.apiserver.desk import Desk, body_of
+from tests.apiserver.harness import ApiServerHarness, body_of
 
 FOUR, SIX = "10.96.0.0/24", "fd00:10:96::/112"
 DUAL = ServerConfig(service_cidr=f"{FOUR},{SIX}")
@@ -25,16 +25,16 @@ RANGES = {"IPv4": ip_network(FOUR), "IPv6": ip_network(SIX)}
 
 
 @asynccontextmanager
-async def served(*configs: ServerConfig) -> AsyncIterator[list[Desk]]:
+async def served(*configs: ServerConfig) -> AsyncIterator[list[ApiServerHarness]]:
     """One server after the other with the same store. Only the last one runs."""
     async with System(seed=1) as system:
         store = await system.spawn(child(Store, MemoryLog(), name="store", mailbox=Mailbox(8192), later=8192))
         for number, config in enumerate(configs):
             server = await system.spawn(partial(ApiServer, store, config), name=f"api-{number}")
             if number < len(configs) - 1:
-                await Desk(system, server).create("services", service("old", ipFamilyPolicy=PREFER))
+                await ApiServerHarness(system, server).create("services", service("old", ipFamilyPolicy=PREFER))
                 await system.stop_actor(server)
-        yield [Desk(system, server)]
+        yield [ApiServerHarness(system, server)]
         await system.stop_actor(server)
 
 

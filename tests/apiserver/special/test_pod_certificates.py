@@ -15,7 +15,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apiserver.certs import make_ca, new_key
 from orchestrator.client.protocol import Verb
-from tests.apiserver.desk import Desk, body_of, desk, request
+from tests.apiserver.harness import ApiServerHarness, body_of, request, start_api_server
 
 PCR = "podcertificaterequests"
 DER = serialization.Encoding.DER
@@ -42,7 +42,7 @@ async def test_a_request_has_to_be_signed_by_its_key() -> None:
     key = new_key()
     broken = bytearray(base64.b64decode(stub(key)))
     broken[-1] ^= 1
-    async with desk() as api:
+    async with start_api_server() as api:
         for spec, expected in (
             ({}, "exactly one of (stubPKCS10Request) or (pkixPublicKey, proofOfPossession) must be set"),
             ({"stubPKCS10Request": "AAAA"}, "must be a valid PKCS#10 CSR"),
@@ -74,13 +74,13 @@ def condition(kind: str, now: float) -> Object:
     return {"type": kind, "status": "True", "reason": "R", "message": "m", "lastTransitionTime": rfc3339(now)}
 
 
-async def decided(api: Desk, status: Object) -> str:
+async def decided(api: ApiServerHarness, status: Object) -> str:
     return message(await api.patch(PCR, "r", {"status": status}, subresource="status"))
 
 
 async def test_a_certificate_is_issued_once_and_for_the_requested_key() -> None:
     key = new_key()
-    async with desk() as api:
+    async with start_api_server() as api:
         assert (await api.create(PCR, pod_request(stubPKCS10Request=stub(key)))).code == 201
         now = api.system.clock.time()
         good = issued(key, now)
@@ -95,7 +95,7 @@ async def test_a_certificate_is_issued_once_and_for_the_requested_key() -> None:
         assert "immutable after" in await decided(api, {"conditions": [condition("Denied", now)]})
 
 
-async def signer(api: Desk, verb: str) -> Desk:
+async def signer(api: ApiServerHarness, verb: str) -> ApiServerHarness:
     """A user who may write the status, and who has the permission ``verb`` for all signers of the domain."""
     rules = [
         {"apiGroups": ["certificates.k8s.io"], "resources": ["*"], "verbs": ["patch", "create"]},
@@ -119,7 +119,7 @@ async def signer(api: Desk, verb: str) -> Desk:
 async def test_a_bundle_of_a_signer_needs_the_permission_to_attest(verb: str, code: int) -> None:
     certificate = make_ca(datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)).certificate.decode()
     spec = {"signerName": "example.com/s", "trustBundle": certificate}
-    async with desk() as api:
+    async with start_api_server() as api:
         user = await signer(api, verb)
         answer = await user.create("clustertrustbundles", {"metadata": {"name": "example.com:s:a"}, "spec": spec})
         assert answer.code == code, message(answer)

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.apiserver.desk import Desk, body_of, desk, pod
+from tests.apiserver.harness import ApiServerHarness, body_of, pod, start_api_server
 
 REQUESTS = {"cpu": "100m", "memory": "64Mi"}
 LIMITS = {"cpu": "200m", "memory": "128Mi"}
@@ -16,18 +16,18 @@ def container(name: str = "c", **fields: Any) -> dict[str, Any]:
     return {"name": name, "image": "nginx", "resources": {"requests": REQUESTS, "limits": LIMITS}, **fields}
 
 
-async def resize(api: Desk, *containers: dict[str, Any]) -> Any:
+async def resize(api: ApiServerHarness, *containers: dict[str, Any]) -> Any:
     """The resized pod, or the refusal."""
     return body_of(await api.patch("pods", "web", {"spec": {"containers": containers}}, subresource="resize"))
 
 
-async def sized(api: Desk, requests: dict[str, str], limits: dict[str, str]) -> Any:
+async def sized(api: ApiServerHarness, requests: dict[str, str], limits: dict[str, str]) -> Any:
     """The same with other resources, which otherwise stay as they are."""
     resources = {"requests": REQUESTS | requests, "limits": LIMITS | limits}
     return await resize(api, container(resources=resources))
 
 
-async def started(api: Desk) -> None:
+async def started(api: ApiServerHarness) -> None:
     await api.create("nodes", {"metadata": {"name": "n"}})
     status = {"allocatable": {"cpu": "2", "memory": "1Gi"}}
     await api.patch("nodes", "n", {"status": status}, subresource="status")
@@ -36,7 +36,7 @@ async def started(api: Desk) -> None:
 
 
 async def test_only_resources_change_and_the_generation_tells() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await started(api)
         resources = {"requests": REQUESTS | {"cpu": "150m"}, "limits": LIMITS}
         found = await resize(api, container(image="other", resources=resources))
@@ -57,7 +57,7 @@ async def test_only_resources_change_and_the_generation_tells() -> None:
     ],
 )
 async def test_a_resize_is_validated(resources: dict[str, Any], why: str) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await started(api)
         refusal = await resize(api, container(resources=resources))
         assert refusal["code"] == 422
@@ -65,14 +65,14 @@ async def test_a_resize_is_validated(resources: dict[str, Any], why: str) -> Non
 
 
 async def test_containers_stay() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await started(api)
         refusal = await resize(api, container(), container("d"))
         assert "containers may not be added or removed on resize" in refusal["message"]
 
 
 async def test_a_node_that_is_too_small_for_ever_is_named_at_once() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await started(api)
         refusal = await sized(api, {"cpu": "3"}, {"cpu": "3"})
         why = "node didn't have enough allocatable resources: cpu, requested: 3000, allocatable: 2000"
@@ -81,7 +81,7 @@ async def test_a_node_that_is_too_small_for_ever_is_named_at_once() -> None:
 
 
 async def test_quotas_and_limit_ranges_hold_for_resizes() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await started(api)
         limit = {"type": "Container", "min": {"cpu": "50m"}, "max": {"cpu": "1"}}
         await api.create("limitranges", {"metadata": {"name": "l"}, "spec": {"limits": [limit]}})

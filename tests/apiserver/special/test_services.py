@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.apiserver.desk import body_of, desk
+from tests.apiserver.harness import body_of, start_api_server
 
 
 def balanced(name: str, **spec: Any) -> dict[str, Any]:
@@ -13,7 +13,7 @@ def balanced(name: str, **spec: Any) -> dict[str, Any]:
 
 
 async def test_load_balancers_get_a_port_for_health_checks_while_they_need_it() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         made = body_of(await api.create("services", balanced("web")))["spec"]
         port = made["healthCheckNodePort"]
         assert 30000 <= port <= 32767

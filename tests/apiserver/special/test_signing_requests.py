@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.certs import new_key
 from orchestrator.client.protocol import Options, PatchType
-from tests.apiserver.desk import body_of, desk
+from tests.apiserver.harness import body_of, start_api_server
 
 CSR = "certificatesigningrequests"
 CONDITION = {"type": "ApprovalPatch", "status": "True", "reason": "e2e"}
@@ -27,7 +27,7 @@ def signing_request() -> Object:
 
 @pytest.mark.parametrize("kind", list(PatchType))
 async def test_a_patch_of_the_approval_adds_its_condition_and_keeps_the_rest_of_the_status(kind: PatchType) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         assert (await api.create(CSR, signing_request())).code == 201
         issued = {"status": {"certificate": base64.b64encode(b"-----BEGIN CERTIFICATE-----").decode()}}
         assert (await api.patch(CSR, "r", issued, subresource="status")).code == 200
@@ -46,7 +46,7 @@ async def test_a_patch_of_the_approval_adds_its_condition_and_keeps_the_rest_of_
 
 async def test_the_spec_is_stored_without_a_manager() -> None:
     applied = {"apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", **signing_request()}
-    async with desk() as api:
+    async with start_api_server() as api:
         created = await api.create(CSR, {**applied, "metadata": {"name": "created"}})
         first, second = [
             await api.patch(CSR, "r", applied, PatchType.APPLY, options=Options(field_manager="me")) for _ in range(2)

@@ -5,10 +5,10 @@ from __future__ import annotations
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.door_messages import Authenticate
 from orchestrator.client.kinds import NODES, PODS, SERVICEACCOUNTS
-from tests.controllers.served import Served, served
+from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 
-async def token_of(s: Served, kind: str, name: str) -> str:
+async def token_of(s: ControlPlaneHarness, kind: str, name: str) -> str:
     spec = {"boundObjectRef": {"kind": kind, "apiVersion": "v1", "name": name}}
     body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec}
     made: Object = await s.client.create_sub(SERVICEACCOUNTS, "default", "default", "token", body)
@@ -17,7 +17,7 @@ async def token_of(s: Served, kind: str, name: str) -> str:
 
 
 async def test_a_token_of_a_pod_names_its_node_with_the_uid() -> None:
-    async with served() as s:
+    async with start_control_plane() as s:
         await s.client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}})
         node = await s.client.create(NODES, {"metadata": {"name": "n"}})
         spec = {"nodeName": "n", "containers": [{"name": "c", "image": "x"}]}
@@ -31,7 +31,7 @@ async def test_a_token_of_a_pod_names_its_node_with_the_uid() -> None:
 
 
 async def test_a_token_of_a_node_ends_with_it() -> None:
-    async with served() as s:
+    async with start_control_plane() as s:
         await s.client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}})
         await s.client.create(NODES, {"metadata": {"name": "n"}})
         token = await token_of(s, "Node", "n")

@@ -8,7 +8,7 @@ from multidict import MultiDict
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.streaming.program import connect_options
 from orchestrator.apiserver.writes.write import Operation, Write
-from tests.apiserver.streaming.test_proxy import stage
+from tests.apiserver.streaming.test_proxy import start_pod_proxy
 from tests.apiserver.streaming.test_remote_spdy import upgraded
 
 
@@ -34,7 +34,7 @@ async def test_a_plugin_can_tell_an_interactive_session() -> None:
         if write.action.operation == Operation.CONNECT:
             seen.append(write.new)
 
-    async with stage(Plugin("Test", note)) as at, upgraded(at, "attach?stdin=1&stdout=1") as (head, _):
+    async with start_pod_proxy(Plugin("Test", note)) as at, upgraded(at, "attach?stdin=1&stdout=1") as (head, _):
         assert "101" in head
     given = {"stdin": True, "stdout": True, "container": "c"}
     assert seen == [{"apiVersion": "v1", "kind": "PodAttachOptions", **given}]

@@ -8,7 +8,6 @@ import socket
 import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -16,19 +15,14 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from actors import System
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.certs import make_ca, make_serving, server_context
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.door_messages import FindBackend
-from orchestrator.apiserver.http.door import HttpDoor
-from orchestrator.apiserver.server import ApiServer
 from orchestrator.apiserver.streaming.links import MAX_HTML_BYTES
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.client.protocol import Identity
-from orchestrator.store.memory_log import MemoryLog
-from orchestrator.store.store import Store
-from tests.apiserver.desk import Desk, pod
+from tests.apiserver.harness import ApiServerHarness, pod, start_api_server
 from tests.apiserver.kubelet import StreamKubelet
 
 pytestmark = pytest.mark.real_loop
@@ -110,9 +104,9 @@ class Backend:
         return made
 
 
-class Stage(NamedTuple):
+class PodProxyHarness(NamedTuple):
     session: aiohttp.ClientSession
-    api: Desk
+    api: ApiServerHarness
     backend: Backend
     port: int
 
@@ -137,32 +131,24 @@ async def serving(backend: Backend, tls: ssl.SSLContext | None = None) -> AsyncI
 
 
 @asynccontextmanager
-async def stage(*plugins: Plugin, authorize: bool = False, tls: ssl.SSLContext | None = None) -> AsyncIterator[Stage]:
+async def start_pod_proxy(
+    *plugins: Plugin, authorize: bool = False, tls: ssl.SSLContext | None = None
+) -> AsyncIterator[PodProxyHarness]:
     """A cluster with a node of this machine and the running pod ``web``, whose port is that of the backend."""
     backend, config = Backend(), ServerConfig(authorize=authorize)
-    async with System(seed=1) as system, serving(backend, tls) as port:
-        kubelet = await system.spawn(StreamKubelet)
-        store = await system.spawn(Store, MemoryLog(), name="store")
-        make_api = partial(ApiServer, store, config, nodes=lambda name: kubelet, plugins=plugins)
-        api = await system.spawn(make_api, name="api")
-        made: list[HttpDoor] = []
-
-        def make() -> HttpDoor:
-            made.append(HttpDoor(api, config))
-            return made[-1]
-
-        door = await system.spawn(make, name="door")
-        desk = Desk(system, api)
-        await desk.create("serviceaccounts", {"metadata": {"name": "default"}})
-        await add_node(desk, "here", LOOPBACK)
-        await add_pod(desk, "web", port)
-        async with aiohttp.ClientSession(f"http://{LOOPBACK}:{made[0].port}") as session:
-            yield Stage(session, desk, backend, port)
-        await system.stop_actor(door)
-        await system.stop_actor(api)
+    async with (
+        serving(backend, tls) as port,
+        start_api_server(config, nodes=lambda name: kubelet, plugins=plugins) as api,
+        api.serve_http(config) as api_port,
+    ):
+        kubelet = await api.system.spawn(StreamKubelet)
+        await add_node(api, "here", LOOPBACK)
+        await add_pod(api, "web", port)
+        async with aiohttp.ClientSession(f"http://{LOOPBACK}:{api_port}") as session:
+            yield PodProxyHarness(session, api, backend, port)
 
 
-async def add_node(api: Desk, name: str, address: str, runtime: str = "process://1") -> None:
+async def add_node(api: ApiServerHarness, name: str, address: str, runtime: str = "process://1") -> None:
     status = {
         "addresses": [{"type": "InternalIP", "address": address}],
         "conditions": [{"type": "Ready", "status": "True"}],
@@ -173,14 +159,14 @@ async def add_node(api: Desk, name: str, address: str, runtime: str = "process:/
     assert (await api.patch("nodes", name, {"status": status}, subresource="status")).code == 200
 
 
-async def add_pod(api: Desk, name: str, port: int, node: str = "here", address: str = LOOPBACK) -> None:
+async def add_pod(api: ApiServerHarness, name: str, port: int, node: str = "here", address: str = LOOPBACK) -> None:
     container = {"name": "c", "image": "nginx", "ports": [{"containerPort": port}]}
     assert (await api.create("pods", pod(name, nodeName=node, containers=[container]))).code == 201
     status = {"phase": "Running", "podIP": address, "podIPs": [{"ip": address}]} if address else {"phase": "Pending"}
     assert (await api.patch("pods", name, {"status": status}, subresource="status")).code == 200
 
 
-async def add_service(api: Desk, name: str, port: int, target: str = "") -> None:
+async def add_service(api: ApiServerHarness, name: str, port: int, target: str = "") -> None:
     """A Service and its EndpointSlice, whose only endpoint refers to the pod ``target``."""
     ports = [{"name": "web", "port": 80}]
     assert (await api.create("services", {"metadata": {"name": name}, "spec": {"ports": ports}})).code == 201
@@ -199,12 +185,12 @@ async def add_service(api: Desk, name: str, port: int, target: str = "") -> None
 
 @pytest.mark.parametrize("method", ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"])
 async def test_every_method_reaches_the_pod(method: str) -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         assert await at.text(f"{PODS}/web/proxy/a%20b/?x=1&x=%26", method) == (200, f"{method} /a%20b/?x=1&x=%26")
 
 
 async def test_body_status_and_headers_travel_both_ways() -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         headers = {"Authorization": "Basic eDp5", "X-Own": "1", "Expect": "100-continue"}
         async with at.session.put(f"{PODS}/web:{at.port}/proxy/echo", data=b"\x00body", headers=headers) as response:
             assert (response.status, response.headers["X-Method"]) == (201, "PUT")
@@ -216,12 +202,12 @@ async def test_body_status_and_headers_travel_both_ways() -> None:
 
 
 async def test_head_has_the_headers_alone() -> None:
-    async with stage() as at, at.session.head(f"{PODS}/web/proxy/abc") as response:
+    async with start_pod_proxy() as at, at.session.head(f"{PODS}/web/proxy/abc") as response:
         assert (response.status, response.headers["Content-Length"]) == (200, str(len("HEAD /abc")))
 
 
 async def test_links_and_redirects_lead_through_the_proxy() -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         assert await at.text(f"{PODS}/web/proxy/page") == (200, f'<a href="{PODS}/web/proxy/echo">')
         async with at.session.get(f"{PODS}/web/proxy/moved", allow_redirects=False) as response:
             assert (response.status, response.headers["Location"]) == (302, f"{PODS}/web/proxy/echo")
@@ -230,12 +216,12 @@ async def test_links_and_redirects_lead_through_the_proxy() -> None:
 
 
 async def test_a_large_page_is_passed_on_unchanged() -> None:
-    async with stage() as at, at.session.get(f"{PODS}/web/proxy/large") as response:
+    async with start_pod_proxy() as at, at.session.get(f"{PODS}/web/proxy/large") as response:
         assert await response.read() == LARGE
 
 
 async def test_bodies_stream_both_ways_at_once() -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         more: asyncio.Queue[bytes] = asyncio.Queue()
 
         async def chunks() -> AsyncIterator[bytes]:
@@ -252,7 +238,7 @@ async def test_bodies_stream_both_ways_at_once() -> None:
 
 
 async def test_a_client_that_leaves_ends_the_request_behind() -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         async with at.session.post(f"{PODS}/web/proxy/stream", data=b"x") as response:
             assert await response.content.readany() == b"X"
             response.close()
@@ -260,13 +246,13 @@ async def test_a_client_that_leaves_ends_the_request_behind() -> None:
 
 
 async def test_a_response_that_breaks_off_is_not_completed() -> None:
-    async with stage() as at, at.session.get(f"{PODS}/web/proxy/broken") as response:
+    async with start_pod_proxy() as at, at.session.get(f"{PODS}/web/proxy/broken") as response:
         with pytest.raises(aiohttp.ClientPayloadError):
             await response.read()
 
 
 async def test_a_websocket_reaches_the_pod() -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         async with at.session.ws_connect(f"{PODS}/web/proxy/socket", protocols=("chat",)) as talk:
             assert talk.protocol == "chat"
             assert await talk.receive_str() == "hello"
@@ -276,7 +262,7 @@ async def test_a_websocket_reaches_the_pod() -> None:
 
 
 async def test_any_protocol_may_follow_an_upgrade() -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         base = at.session._base_url
         assert base is not None
         reader, writer = await asyncio.open_connection(LOOPBACK, base.port)
@@ -292,7 +278,7 @@ async def test_any_protocol_may_follow_an_upgrade() -> None:
 
 
 async def test_an_upgrade_that_the_pod_ignores_fails() -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         headers = {"Connection": "Upgrade", "Upgrade": "own/1"}
         async with at.session.get(f"{PODS}/web/proxy/echo", headers=headers) as response:
             message = (await response.json())["message"]
@@ -303,7 +289,7 @@ async def test_a_pod_may_speak_tls(tmp_path: Path) -> None:
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)
     tls = server_context(make_serving(authority, now, ["pod"]), authority, tmp_path)
-    async with stage(tls=tls) as at:
+    async with start_pod_proxy(tls=tls) as at:
         assert await at.text(f"{PODS}/https:web:/proxy/a") == (200, "GET /a")
         async with at.session.ws_connect(f"{PODS}/https:web:/proxy/socket") as talk:
             assert await talk.receive_str() == "hello"
@@ -316,13 +302,13 @@ async def test_admission_sees_a_connection() -> None:
         if write.action.operation == Operation.CONNECT:
             seen.append((write.call.resource.plural, write.call.subresource, write.new))
 
-    async with stage(Plugin("Test", note)) as at:
+    async with start_pod_proxy(Plugin("Test", note)) as at:
         await at.text(f"{PODS}/web/proxy/a/")
         assert seen == [("pods", "proxy", {"apiVersion": "v1", "kind": "PodProxyOptions", "path": "/a/"})]
 
 
 async def test_a_service_leads_to_its_pods() -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         await add_service(at.api, "s", at.port, "web")
         for name in ("s:web", "s:80", "http:s:web"):
             assert await at.text(f"{SERVICES}/{name}/proxy/") == (200, "GET /")
@@ -332,7 +318,7 @@ async def test_a_service_leads_to_its_pods() -> None:
 
 
 async def test_an_address_without_a_pod_is_never_contacted() -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         await add_service(at.api, "bare", at.port)
         await add_pod(at.api, "elsewhere", at.port, address="127.0.0.2")
         await add_service(at.api, "false", at.port, "elsewhere")
@@ -343,7 +329,7 @@ async def test_an_address_without_a_pod_is_never_contacted() -> None:
 
 
 async def test_loopback_belongs_to_pods_of_this_machine() -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         await add_node(at.api, "far", "192.0.2.1")
         await add_pod(at.api, "stranger", at.port, "far")
         await add_node(at.api, "imagined", LOOPBACK, "simulated://1.0")
@@ -354,7 +340,7 @@ async def test_loopback_belongs_to_pods_of_this_machine() -> None:
 
 
 async def test_a_pod_that_cannot_be_reached_is_reported() -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         await add_pod(at.api, "new", at.port, address="")
         assert await at.refusal(f"{PODS}/missing/proxy/") == (404, 'pods "missing" not found')
         assert await at.refusal(f"{PODS}/new/proxy/") == (400, "address not allowed")
@@ -368,7 +354,7 @@ async def test_a_pod_that_cannot_be_reached_is_reported() -> None:
 
 
 async def test_a_kubelet_serves_its_documents() -> None:
-    async with stage() as at:
+    async with start_pod_proxy() as at:
         node = "/api/v1/nodes/here:10250/proxy"
         assert await at.text(f"{node}/healthz") == (200, "ok")
         async with at.session.get(f"{node}/pods") as response:
@@ -386,7 +372,7 @@ async def test_a_kubelet_serves_its_documents() -> None:
 
 
 async def test_the_method_decides_about_permission() -> None:
-    async with stage(authorize=True) as at:
+    async with start_pod_proxy(authorize=True) as at:
         rules = [{"apiGroups": [""], "resources": ["pods/proxy"], "verbs": ["get"]}]
         subject = {"kind": "User", "name": "reader", "apiGroup": "rbac.authorization.k8s.io"}
         reference = {"kind": "Role", "name": "r", "apiGroup": "rbac.authorization.k8s.io"}

@@ -11,7 +11,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from orchestrator.forwarding.spdy import DICTIONARY, Connection, Data
-from tests.apiserver.streaming.test_proxy import LOOPBACK, PODS, Stage, stage
+from tests.apiserver.streaming.test_proxy import LOOPBACK, PODS, PodProxyHarness, start_pod_proxy
 from tests.forwarding.test_spdy import syn_stream
 
 pytestmark = pytest.mark.real_loop
@@ -50,7 +50,7 @@ class Client:
 
 
 @asynccontextmanager
-async def upgraded(at: Stage, path: str, protocols: str = V4) -> AsyncIterator[tuple[str, Client]]:
+async def upgraded(at: PodProxyHarness, path: str, protocols: str = V4) -> AsyncIterator[tuple[str, Client]]:
     """The head of the response, and a client on the connection."""
     base = at.session._base_url
     assert base is not None
@@ -63,7 +63,7 @@ async def upgraded(at: Stage, path: str, protocols: str = V4) -> AsyncIterator[t
 
 
 async def test_exec_has_a_stream_for_each_channel_and_ends_with_a_status() -> None:
-    async with stage() as at, upgraded(at, "exec?command=cat&stdin=1&stdout=1") as (head, client):
+    async with start_pod_proxy() as at, upgraded(at, "exec?command=cat&stdin=1&stdout=1") as (head, client):
         assert head.startswith("HTTP/1.1 101 Switching Protocols\r\n")
         assert f"X-Stream-Protocol-Version: {V4}\r\n" in head
         for name in ("error", "stdin", "stdout"):
@@ -80,21 +80,21 @@ async def test_exec_has_a_stream_for_each_channel_and_ends_with_a_status() -> No
     [(f"v9.channel.k8s.io,{V4}", '"NonZeroExitCode"'), ("v2.channel.k8s.io", "exit status 1"), ("", "exit status 1")],
 )
 async def test_a_failure_is_told_in_the_protocol_of_the_client(protocols: str, said: str) -> None:
-    async with stage() as at, upgraded(at, "exec?command=false&stdout=1", protocols) as (_, client):
+    async with start_pod_proxy() as at, upgraded(at, "exec?command=false&stdout=1", protocols) as (_, client):
         client.open("error")
         client.open("stdout")
         assert said in (await client.until_ended("error"))["error"].decode()
 
 
 async def test_a_refused_command_is_told_on_the_error_stream() -> None:
-    async with stage() as at, upgraded(at, "exec?command=missing&stdout=1") as (_, client):
+    async with start_pod_proxy() as at, upgraded(at, "exec?command=missing&stdout=1") as (_, client):
         client.open("error")
         client.open("stdout")
         assert json.loads((await client.until_ended("error"))["error"])["message"] == "container not found"
 
 
 async def test_a_port_is_forwarded_by_a_pair_of_streams() -> None:
-    async with stage() as at, upgraded(at, "portforward", "portforward.k8s.io") as (_, client):
+    async with start_pod_proxy() as at, upgraded(at, "portforward", "portforward.k8s.io") as (_, client):
         client.open("error", port="80", requestID="0")
         client.open("data", port="80", requestID="0")
         client.send("data", b"hello", last=True)
@@ -102,5 +102,5 @@ async def test_a_port_is_forwarded_by_a_pair_of_streams() -> None:
 
 
 async def test_an_unknown_protocol_is_refused() -> None:
-    async with stage() as at, upgraded(at, "exec?command=cat&stdout=1", "v9.channel.k8s.io") as (head, _):
+    async with start_pod_proxy() as at, upgraded(at, "exec?command=cat&stdout=1", "v9.channel.k8s.io") as (head, _):
         assert head.startswith("HTTP/1.1 403 Forbidden\r\n")

@@ -11,7 +11,7 @@ class Log(Actor):
     async def receive(self, message: Any) -> None: ...
 
 
-class Node(Actor):
+class ShortLogKubelet(Actor):
     """A kubelet whose log is so short that the session has ended before the client reads."""
 
     async def receive(self, message: OpenLog) -> Opened:
@@ -38,6 +38,6 @@ class Reader(Actor):
 
 async def test_a_session_that_has_ended_gets_no_credit() -> None:
     async with System() as system:
-        node, reader = await system.spawn(Node), await system.spawn(Reader)
+        node, reader = await system.spawn(ShortLogKubelet), await system.spawn(Reader)
         assert await reader.ask(Read(node)) == [b"one", b"two"]
         assert system.statistics().dead_letters == {}

@@ -8,7 +8,7 @@ from typing import Any
 
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.protocol import Options, PatchType, Request, Verb
-from tests.apiserver.desk import Desk, body_of, config_map, pod, request
+from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, request
 
 SECOND = "2026-01-01T00:00:00Z"
 IMAGES = ("nginx", "redis")
@@ -68,10 +68,10 @@ def event(name: str, about: str, **more: Any) -> dict[str, Any]:
 
 
 class Writers:
-    """Sends ``desk`` batches of random requests about the existing objects."""
+    """Sends ``harness`` batches of random requests about the existing objects."""
 
-    def __init__(self, desk: Desk, seed: int) -> None:
-        self.desk = desk
+    def __init__(self, harness: ApiServerHarness, seed: int) -> None:
+        self.harness = harness
         self.random = random.Random(seed)
         self.number = 0
         self.codes: dict[int, int] = {}
@@ -94,13 +94,13 @@ class Writers:
             count -= len(requests)
             if not requests:
                 continue
-            for response in await self.desk.batch(*requests):
+            for response in await self.harness.batch(*requests):
                 self.codes[response.code] = self.codes.get(response.code, 0) + 1
             if self.random.random() < 0.3:
-                await self.desk.system.clock.sleep(self.random.choice((0.1, 1.0)))
+                await self.harness.system.clock.sleep(self.random.choice((0.1, 1.0)))
 
     async def _look(self) -> None:
-        self.pods = [item.decode() for item in (await self.desk.list("pods")).items or ()]
+        self.pods = [item.decode() for item in (await self.harness.list("pods")).items or ()]
         self.random.shuffle(self.pods)
 
     def _name(self, base: str) -> str:
@@ -174,7 +174,7 @@ class Writers:
         dry = Options(dry_run=True)
         lease = {"metadata": {"name": "lease"}, "spec": {"holderIdentity": "a"}}
         renewed = {"spec": {"renewTime": "2026-01-01T00:00:00.000001Z"}}
-        now = f"{rfc3339(self.desk.system.clock.time())[:-1]}.{self.random.randrange(10**6):06}Z"
+        now = f"{rfc3339(self.harness.system.clock.time())[:-1]}.{self.random.randrange(10**6):06}Z"
         holders = [f"node-{self.random.randrange(9)}" for _ in range(self._some())]
         return [
             request(Verb.CREATE, "pods", body=pod(), options=dry),
@@ -192,6 +192,6 @@ class Writers:
         ]
 
 
-async def codes_and_objects(desk: Desk) -> list[Any]:
+async def codes_and_objects(harness: ApiServerHarness) -> list[Any]:
     """Every pod as a client sees it."""
-    return [body_of(item) for item in (await desk.list("pods")).items or ()]
+    return [body_of(item) for item in (await harness.list("pods")).items or ()]

@@ -16,7 +16,7 @@ from orchestrator.client.protocol import Response
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import Get
 from orchestrator.store.store import Store
-from tests.apiserver.desk import Desk, body_of
+from tests.apiserver.harness import ApiServerHarness, body_of
 
 CONFIG = ServerConfig(service_cidr="10.96.0.0/26", node_port_first=30000, node_port_last=30059)
 """Small ranges, in which two independent servers would soon choose the same address."""
@@ -24,13 +24,13 @@ SERVERS = 2
 
 
 @asynccontextmanager
-async def desks() -> AsyncIterator[list[Desk]]:
+async def desks() -> AsyncIterator[list[ApiServerHarness]]:
     async with System(seed=1) as system:
         store = await system.spawn(child(Store, MemoryLog(), name="store", mailbox=Mailbox(8192), later=8192))
         servers = [
             await system.spawn(partial(ApiServer, store, CONFIG), name=f"api-{number}") for number in range(SERVERS)
         ]
-        yield [Desk(system, server) for server in servers]
+        yield [ApiServerHarness(system, server) for server in servers]
         for server in servers:
             await system.stop_actor(server)
 
@@ -39,11 +39,11 @@ def service(name: str, **spec: Any) -> dict[str, Any]:
     return {"metadata": {"name": name}, "spec": {"ports": [{"port": 80}], "type": "NodePort", **spec}}
 
 
-async def guard(desk: Desk) -> Any:
-    return (await desk.system.ref("store").ask(Get([GUARD]))).values[0]
+async def guard(harness: ApiServerHarness) -> Any:
+    return (await harness.system.ref("store").ask(Get([GUARD]))).values[0]
 
 
-async def both(one: Desk, other: Desk, **spec: Any) -> tuple[Response, Response]:
+async def both(one: ApiServerHarness, other: ApiServerHarness, **spec: Any) -> tuple[Response, Response]:
     return await asyncio.gather(
         one.create("services", service("a", **spec)), other.create("services", service("b", **spec))
     )
@@ -85,13 +85,13 @@ async def test_a_name_that_is_taken_is_refused_and_what_came_with_it_is_made() -
 
 async def test_an_update_that_takes_a_port_is_guarded_too() -> None:
     async with desks() as (one, other):
-        for desk, name in ((one, "a"), (other, "b")):
-            await desk.create("services", service(name, type="ClusterIP"))
+        for harness, name in ((one, "a"), (other, "b")):
+            await harness.create("services", service(name, type="ClusterIP"))
 
-        async def open_port(desk: Desk, name: str) -> int:
-            found = await desk.get("services", name)
+        async def open_port(harness: ApiServerHarness, name: str) -> int:
+            found = await harness.get("services", name)
             found["spec"]["type"], found["spec"]["ports"] = "NodePort", [{"port": 80, "nodePort": 30007}]
-            return (await desk.update("services", found)).code
+            return (await harness.update("services", found)).code
 
         assert sorted(await asyncio.gather(open_port(one, "a"), open_port(other, "b"))) == [200, 422]
 
@@ -109,7 +109,7 @@ async def test_what_takes_nothing_leaves_the_guard_alone() -> None:
 async def test_an_address_that_another_server_took_back_is_given_again() -> None:
     async with desks() as (one, other):
         for _ in range(3):
-            for desk in (one, other):
-                assert (await desk.create("services", service("a", clusterIP="10.96.0.20"))).code == 201
-                assert (await desk.delete("services", "a")).code == 200
+            for harness in (one, other):
+                assert (await harness.create("services", service("a", clusterIP="10.96.0.20"))).code == 201
+                assert (await harness.delete("services", "a")).code == 200
                 await one.system.clock.sleep(0.1)

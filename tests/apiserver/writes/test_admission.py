@@ -5,23 +5,18 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from functools import partial
 from typing import Any
 
 import pytest
 
-from actors import System
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.door_messages import Locate
 from orchestrator.apiserver.fairness import MAX_RUNNING_PER_USER
-from orchestrator.apiserver.server import ApiServer
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.client.protocol import Options, PatchType, Request, Response, Verb
-from orchestrator.store.memory_log import MemoryLog
-from orchestrator.store.store import Store
-from tests.apiserver.desk import ADMIN, Desk, body_of, config_map, pod, request
+from tests.apiserver.harness import ADMIN, ApiServerHarness, body_of, config_map, pod, request
 
 SLOW_SECONDS = 10.0
 TEMPLATE = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
@@ -32,17 +27,13 @@ DEPLOYMENT = {
 
 
 @asynccontextmanager
-async def served(*plugins: Plugin, config: ServerConfig | None = None) -> AsyncIterator[Desk]:
+async def served(*plugins: Plugin, config: ServerConfig | None = None) -> AsyncIterator[ApiServerHarness]:
     """An API server with these additional admission plugins."""
-    async with System(seed=1) as system:
-        store = await system.spawn(Store, MemoryLog(), name="store")
-        make = partial(ApiServer, store, config or ServerConfig(), plugins=plugins, nodes=lambda name: store)
-        api = Desk(system, await system.spawn(make, name="api"))
+    async with ApiServerHarness.start(config, plugins=plugins, nodes=lambda name: api.store) as api:
         yield api
-        await system.stop_actor(api.api)
 
 
-async def furnish(api: Desk) -> None:
+async def furnish(api: ApiServerHarness) -> None:
     await api.create("serviceaccounts", {"metadata": {"name": "default"}})
     await api.create("configmaps", config_map("a", x="1"))
     await api.create("deployments", DEPLOYMENT)
@@ -156,7 +147,7 @@ async def _nothing() -> None:
     return None
 
 
-async def everything(api: Desk) -> list[Any]:
+async def everything(api: ApiServerHarness) -> list[Any]:
     return [item for plural in ("configmaps", "pods", "deployments") for item in (await api.list(plural)).items or ()]
 
 

@@ -12,7 +12,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.writes.cache import EqualWrites
 from orchestrator.client.protocol import PatchType, Response, Verb
 from orchestrator.store.protocol import Range, RangeReply
-from tests.apiserver.desk import Desk, body_of, desk, pod, request
+from tests.apiserver.harness import ApiServerHarness, body_of, pod, request, start_api_server
 from tests.apiserver.writes.generated import Writers, ended, event, status
 
 
@@ -39,7 +39,7 @@ async def stored(seed: int, writes: int, *, reuse: bool) -> tuple[list[Any], dic
 
     EqualWrites.finish = counted  # type: ignore[method-assign]
     try:
-        async with desk(ServerConfig(reuse_equal_writes=reuse), clock=FromTheSameMoment()) as api:
+        async with start_api_server(ServerConfig(reuse_equal_writes=reuse), clock=FromTheSameMoment()) as api:
             writers = Writers(api, seed)
             await writers.write(writes)
             reply: RangeReply = await api.system.ref("store").ask(Range(""))
@@ -84,7 +84,7 @@ def hits(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return names
 
 
-async def reported(api: Desk, name: str, address: str, **more: Any) -> Response:
+async def reported(api: ApiServerHarness, name: str, address: str, **more: Any) -> Response:
     """The answer to the first status that a kubelet reports of a new pod."""
     made = body_of(await api.create("pods", pod(name)))["metadata"]
     body = {
@@ -95,7 +95,7 @@ async def reported(api: Desk, name: str, address: str, **more: Any) -> Response:
 
 
 async def test_pods_of_one_template_share_theirs_whatever_their_addresses(hits: list[str]) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         for number in (2, 20, 200, 250):
             answer = await reported(api, f"p{number}", f"10.64.{number}.9")
             entry = next(e for e in body_of(answer)["metadata"]["managedFields"] if e.get("subresource") == "status")
@@ -104,11 +104,11 @@ async def test_pods_of_one_template_share_theirs_whatever_their_addresses(hits: 
 
 
 async def test_the_last_reports_of_deleted_pods_share_a_template(hits: list[str]) -> None:
-    async def tell(api: Desk, metadata: Any, new: dict[str, Any]) -> Any:
+    async def tell(api: ApiServerHarness, metadata: Any, new: dict[str, Any]) -> Any:
         asked = {name: metadata[name] for name in ("uid", "resourceVersion")}
         return await api.patch("pods", metadata["name"], {"metadata": asked, "status": new}, subresource="status")
 
-    async with desk() as api:
+    async with start_api_server() as api:
         names = [f"p{number}" for number in range(5)]
         for name in names:
             made = body_of(await api.create("pods", pod(name, nodeName="node-1")))["metadata"]
@@ -129,14 +129,14 @@ async def test_the_last_reports_of_deleted_pods_share_a_template(hits: list[str]
     ("more", "code"), [({"podIP": 7}, 422), ({"containerStatuses": 3}, 422), ({"podIP": "no address"}, 200)]
 )
 async def test_a_fault_in_a_status_is_reported_after_a_good_one(more: dict[str, Any], code: int) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         for name in ("good", "better", "best"):
             await reported(api, name, "10.0.0.7")
         assert (await reported(api, "other", "10.0.0.7", **more)).code == code
 
 
 async def test_a_status_for_another_pod_of_the_same_name_is_refused(hits: list[str]) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await reported(api, "a", "10.0.0.7")
         await reported(api, "c", "10.0.0.9")
         made = body_of(await api.create("pods", pod("b")))["metadata"]
@@ -148,7 +148,7 @@ async def test_a_status_for_another_pod_of_the_same_name_is_refused(hits: list[s
 
 
 async def test_a_pod_that_differs_takes_all_stages(hits: list[str]) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("pods", pod())
         await api.create("pods", pod())
         assert (await api.create("pods", pod(containers=[]))).code == 422
@@ -156,7 +156,7 @@ async def test_a_pod_that_differs_takes_all_stages(hits: list[str]) -> None:
 
 
 async def test_a_template_ends_when_an_object_changes_that_admission_looks_at(hits: list[str]) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         for name in ("one", "two"):
             await api.create("pods", pod())
             await api.create("pods", pod())
@@ -170,7 +170,7 @@ async def test_a_template_ends_when_an_object_changes_that_admission_looks_at(hi
 
 
 async def test_a_pod_is_bound_from_a_template_only_under_its_own_name_and_uid(hits: list[str]) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         made = [body_of(await api.create("pods", pod())) for _ in range(5)]
         names = [each["metadata"]["name"] for each in made]
         hits.clear()
@@ -190,7 +190,7 @@ async def test_a_pod_is_bound_from_a_template_only_under_its_own_name_and_uid(hi
 
 
 async def test_a_merge_patch_of_another_form_takes_all_stages(hits: list[str]) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await reported(api, "a", "10.0.0.7")
         await reported(api, "c", "10.0.0.9")
         await api.create("pods", pod("b"))
@@ -202,7 +202,7 @@ async def test_a_merge_patch_of_another_form_takes_all_stages(hits: list[str]) -
 
 
 async def test_renewals_of_leases_share_a_template(hits: list[str]) -> None:
-    async with desk(clock=FromTheSameMoment()) as api:
+    async with start_api_server(clock=FromTheSameMoment()) as api:
 
         async def renew(name: str, *, moment: str = "", **more: Any) -> Response:
             moment = moment or rfc3339_micro(api.system.clock.time())
@@ -233,7 +233,7 @@ async def test_renewals_of_leases_share_a_template(hits: list[str]) -> None:
 
 
 async def test_a_template_of_renewals_outlives_the_second_in_which_it_was_made(hits: list[str]) -> None:
-    async with desk(clock=FromTheSameMoment()) as api:
+    async with start_api_server(clock=FromTheSameMoment()) as api:
         await api.create("leases", {"metadata": {"name": "n1"}, "spec": {"holderIdentity": "n1"}})
         for count in range(6):
             await api.system.clock.sleep(10.0)
@@ -246,7 +246,7 @@ async def test_a_template_of_renewals_outlives_the_second_in_which_it_was_made(h
 
 
 async def test_events_about_several_objects_share_a_template(hits: list[str]) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         for number in (1, 20, 300, 4000):
             await api.create("events", event(f"e{number}", f"web-{number}"))
         assert hits == ["e300", "e4000"]

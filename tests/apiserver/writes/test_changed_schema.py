@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.apiserver.desk import Desk, body_of, define, desk
+from tests.apiserver.harness import ApiServerHarness, body_of, define, start_api_server
 
 NAME = "widgets.example.com"
 OLD: dict[str, Any] = {"size": {"type": "integer"}, "gone": {"type": "string"}, "tag": {"type": "string"}}
@@ -24,11 +24,11 @@ def versions(fields: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 @pytest.fixture
-async def api() -> AsyncIterator[Desk]:
+async def api() -> AsyncIterator[ApiServerHarness]:
     """The schema of the kind has changed since the object ``a`` was stored."""
     names = {"plural": "widgets", "singular": "widget", "kind": "Widget", "listKind": "WidgetList"}
     spec = {"group": "example.com", "scope": "Namespaced", "names": names, "versions": versions(OLD)}
-    async with desk() as made:
+    async with start_api_server() as made:
         await define(made, {"metadata": {"name": NAME}, "spec": spec})
         await made.create("widgets", {"metadata": {"name": "a"}, "spec": {"size": 9, "gone": "x"}})
         await made.patch("customresourcedefinitions", NAME, {"spec": {"versions": versions(NEW)}})
@@ -36,13 +36,13 @@ async def api() -> AsyncIterator[Desk]:
         yield made
 
 
-async def test_they_are_read_as_the_schema_wants_them_today(api: Desk) -> None:
+async def test_they_are_read_as_the_schema_wants_them_today(api: ApiServerHarness) -> None:
     assert (await api.get("widgets", "a"))["spec"] == {"size": 9, "colour": "red"}
     listed = await api.list("widgets")
     assert [item.decode()["spec"] for item in listed.items or ()] == [{"size": 9, "colour": "red"}]
 
 
-async def test_an_update_may_keep_what_is_invalid_now(api: Desk) -> None:
+async def test_an_update_may_keep_what_is_invalid_now(api: ApiServerHarness) -> None:
     changed = await api.patch("widgets", "a", {"spec": {"tag": "t"}})
     assert (changed.code, body_of(changed)["spec"]) == (200, {"size": 9, "colour": "red", "tag": "t"})
     refused = await api.patch("widgets", "a", {"spec": {"size": 8}})

@@ -1,11 +1,11 @@
 from __future__ import annotations
 
 from orchestrator.client.protocol import Options, Verb
-from tests.apiserver.desk import body_of, config_map, desk, pod, request
+from tests.apiserver.harness import body_of, config_map, pod, request, start_api_server
 
 
 async def test_a_delete_answers_with_a_success() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a"))
         answer = body_of(await api.delete("configmaps", "a"))
         assert (answer["status"], answer["details"]["name"]) == ("Success", "a")
@@ -13,7 +13,7 @@ async def test_a_delete_answers_with_a_success() -> None:
 
 
 async def test_a_finalizer_keeps_the_object_marked() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         body = config_map("a")
         body["metadata"]["finalizers"] = ["example.com/hold"]
         await api.create("configmaps", body)
@@ -24,14 +24,14 @@ async def test_a_finalizer_keeps_the_object_marked() -> None:
 
 
 async def test_a_pod_on_no_node_goes_at_once() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("pods", pod("p"))
         await api.delete("pods", "p")
         assert (await api.get("pods", "p"))["code"] == 404
 
 
 async def test_a_bound_pod_has_its_grace_and_goes_with_grace_zero() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("pods", pod("p", nodeName="n1"))
         marked = body_of(await api.delete("pods", "p"))
         assert marked["metadata"]["deletionGracePeriodSeconds"] == 30
@@ -40,7 +40,7 @@ async def test_a_bound_pod_has_its_grace_and_goes_with_grace_zero() -> None:
 
 
 async def test_a_pod_is_marked_before_it_is_removed() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         made = body_of(await api.create("pods", pod("p")))["metadata"]
         removed = await api.delete("pods", "p", precondition_resource_version=made["resourceVersion"])
         assert body_of(removed)["metadata"]["deletionTimestamp"]
@@ -48,13 +48,13 @@ async def test_a_pod_is_marked_before_it_is_removed() -> None:
 
 
 async def test_a_precondition_on_the_uid_is_held() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a"))
         assert (await api.delete("configmaps", "a", precondition_uid="other")).code == 409
 
 
 async def test_a_namespace_waits_for_its_finalizer() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("namespaces", {"metadata": {"name": "n"}})
         marked = body_of(await api.delete("namespaces", "n"))
         assert marked["status"]["phase"] == "Terminating"
@@ -66,7 +66,7 @@ async def test_a_namespace_waits_for_its_finalizer() -> None:
 
 
 async def test_a_collection_is_deleted_by_its_selector() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         for name, label in (("a", "x"), ("b", "y")):
             body = config_map(name)
             body["metadata"]["labels"] = {"l": label}

@@ -8,7 +8,7 @@ import pytest
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.http.bodies import encode_body, encode_patch
 from orchestrator.client.protocol import Options, PatchType, Request, Response, Verb
-from tests.apiserver.desk import Desk, body_of, define, desk, request
+from tests.apiserver.harness import ApiServerHarness, body_of, define, request, start_api_server
 
 SPEC = '"selector": {"matchLabels": {"a": "b"}}, "template": {"metadata": {"labels": {"a": "b"}}}'
 VERSION: Object = {
@@ -28,7 +28,7 @@ WIDGETS: Object = {
 }
 
 
-async def create(api: Desk, resource: str, text: str, validation: str = "Strict") -> Response:
+async def create(api: ApiServerHarness, resource: str, text: str, validation: str = "Strict") -> Response:
     options = Options(field_validation=validation)
     encoded, problems, order = encode_body(text.encode(), "application/json", "Deployment")
     asked = request(Verb.CREATE, resource, options=options)
@@ -50,7 +50,7 @@ async def create(api: Desk, resource: str, text: str, validation: str = "Strict"
     ],
 )
 async def test_the_errors_of_a_typed_object_are_in_the_order_of_the_text(spec: str, errors: str) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         text = f'{{"metadata": {{"name": "a"}}, "spec": {{{spec}, {SPEC}}}}}'
         answer = await create(api, "deployments", text)
         assert (answer.code, body_of(answer)["message"].partition("strict decoding error: ")[2]) == (400, errors)
@@ -59,7 +59,7 @@ async def test_the_errors_of_a_typed_object_are_in_the_order_of_the_text(spec: s
 
 
 async def test_duplicates_in_an_applied_custom_object_are_found() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await define(api, WIDGETS)
         text = b"apiVersion: example.com/v1\nkind: Widget\nmetadata: {name: a}\nspec:\n  foo: 1\n  foo: 2\n"
         encoded, problems, order = encode_patch(text, PatchType.APPLY)

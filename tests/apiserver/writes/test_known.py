@@ -13,7 +13,7 @@ from orchestrator.apiserver.storage import encoded_of
 from orchestrator.apiserver.writes.known import MAX_VALUES, Known
 from orchestrator.client.protocol import Options, PatchType, Verb
 from orchestrator.store.protocol import Batch, Change, Get, GetReply, Value
-from tests.apiserver.desk import Desk, body_of, config_map, desk, request
+from tests.apiserver.harness import ApiServerHarness, body_of, config_map, request, start_api_server
 
 KEY = "core/configmaps/default/a"
 
@@ -22,11 +22,11 @@ def value(key: str, revision: int) -> Value:
     return Value(key, (b"m", b"", b"r"), revision, 1, 1)
 
 
-def store(api: Desk) -> Ref[Any]:
+def store(api: ApiServerHarness) -> Ref[Any]:
     return api.system.ref("store")
 
 
-async def behind(api: Desk, **data: str) -> None:
+async def behind(api: ApiServerHarness, **data: str) -> None:
     """Change the object in the store directly, as another API server would."""
     reply: GetReply = await store(api).ask(Get([KEY]))
     (held,) = reply.values
@@ -63,7 +63,7 @@ def test_a_write_over_another_revision_than_the_known_one_is_forgotten() -> None
 
 
 async def test_an_unconditional_update_goes_over_what_somebody_else_wrote() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a", x="1"))
         await behind(api, x="theirs")
         changed = await api.update("configmaps", config_map("a", x="2"))
@@ -72,7 +72,7 @@ async def test_an_unconditional_update_goes_over_what_somebody_else_wrote() -> N
 
 
 async def test_an_update_at_the_revision_of_somebody_else_is_no_conflict() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a", x="1"))
         await behind(api, x="theirs")
         theirs = await api.get("configmaps", "a")
@@ -81,7 +81,7 @@ async def test_an_update_at_the_revision_of_somebody_else_is_no_conflict() -> No
 
 
 async def test_an_update_at_the_remembered_revision_is_a_conflict_when_it_stands_no_more() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a", x="1"))
         ours = await api.get("configmaps", "a")
         await behind(api, x="theirs")
@@ -89,7 +89,7 @@ async def test_an_update_at_the_remembered_revision_is_a_conflict_when_it_stands
 
 
 async def test_an_update_that_would_change_nothing_answers_with_what_stands() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a", x="1"))
         await behind(api, x="theirs")
         same = await api.update("configmaps", config_map("a", x="theirs"))
@@ -97,7 +97,7 @@ async def test_an_update_that_would_change_nothing_answers_with_what_stands() ->
 
 
 async def test_a_patch_that_only_what_is_remembered_refuses_is_tried_on_what_stands() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a", x="1"))
         await behind(api, x="theirs")
         patch = [{"op": "test", "path": "/data/x", "value": "theirs"}]
@@ -106,14 +106,14 @@ async def test_a_patch_that_only_what_is_remembered_refuses_is_tried_on_what_sta
 
 
 async def test_what_somebody_else_deleted_is_not_found() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a"))
         await store(api).ask(Batch([Change(KEY, None)]))
         assert (await api.ask(request(Verb.DELETE, "configmaps", "a"))).code == 404
 
 
 async def test_a_delete_of_one_uid_spares_what_was_made_anew() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         uid = body_of(await api.create("configmaps", config_map("a")))["metadata"]["uid"]
         await behind(api, x="theirs")
         other = await api.ask(request(Verb.DELETE, "configmaps", "a", options=Options(precondition_uid="other")))
@@ -126,7 +126,7 @@ async def test_a_delete_of_one_uid_spares_what_was_made_anew() -> None:
 @pytest.mark.parametrize("writers", [2, 50])
 async def test_what_many_ask_in_one_turn_goes_to_the_store_together(writers: int) -> None:
     frames = []
-    async with desk(tap=lambda header, _frame: frames.append(header.type)) as api:
+    async with start_api_server(tap=lambda header, _frame: frames.append(header.type)) as api:
         await api.create("configmaps", config_map("first"))
         frames.clear()
         bodies = [config_map(f"a{number}") for number in range(writers)]

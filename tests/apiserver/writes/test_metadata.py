@@ -4,7 +4,7 @@ import pytest
 
 from orchestrator.api.rules import rules
 from orchestrator.apimachinery.encoded import Object
-from tests.apiserver.desk import body_of, config_map, desk
+from tests.apiserver.harness import body_of, config_map, start_api_server
 
 
 def with_metadata(**metadata: object) -> Object:
@@ -29,20 +29,20 @@ def fields(status: Object) -> list[str]:
     ],
 )
 async def test_a_patch_with_invalid_metadata_is_refused(change: Object, field: str) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a"))
         assert fields(body_of(await api.patch("configmaps", "a", {"metadata": change}))) == [f"metadata.{field}"]
 
 
 @pytest.mark.parametrize(("version", "created"), [("abc", True), ("0", True), ("9" * 20, True), ("7", False)])
 async def test_a_create_ignores_a_resource_version_that_is_no_revision(version: str, created: bool) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", with_metadata(resourceVersion=version))
         assert ((await api.get("configmaps", "a"))["kind"] == "ConfigMap") is created
 
 
 async def test_a_kind_that_counts_no_generation_keeps_that_of_its_creator() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", with_metadata(generation=5))
         await api.patch("configmaps", "a", {"metadata": {"generation": 9}, "data": {"k": "new"}})
         assert (await api.get("configmaps", "a"))["metadata"]["generation"] == 5

@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.client.protocol import Options, PatchType
-from tests.apiserver.desk import body_of, config_map, desk, pod
+from tests.apiserver.harness import body_of, config_map, pod, start_api_server
 
 
 @pytest.mark.parametrize(("revision", "code"), [("abc", 400), ("999999", 409)])
 async def test_an_apply_reports_conflicts_of_managers_before_a_bad_revision(revision: str, code: int) -> None:
     metadata = {"name": "a", "resourceVersion": revision}
     applied = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"color": "red"}}
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a", color="blue"))
         plain, forced = [
             await api.patch(
@@ -29,7 +29,7 @@ async def test_scaling_repeats_the_warnings_of_the_workload() -> None:
     labels = {"app": "web"}
     template = {"metadata": {"labels": labels}, "spec": pod(imagePullSecrets=[{"name": ""}])["spec"]}
     spec = {"selector": {"matchLabels": labels}, "template": template}
-    async with desk() as api:
+    async with start_api_server() as api:
         created = await api.create("deployments", {"metadata": {"name": "web"}, "spec": spec})
         scaled, same = [
             await api.patch("deployments", "web", {"spec": {"replicas": 2}}, subresource="scale") for _ in range(2)
@@ -43,7 +43,7 @@ async def test_scaling_repeats_the_warnings_of_the_workload() -> None:
 async def test_an_apply_cannot_empty_the_revision_of_a_kind_that_requires_one(version: str | None) -> None:
     metadata, options = {"name": "a", "resourceVersion": version}, Options(field_manager="me")
     kinds = (("leases", "coordination.k8s.io/v1", "Lease", 422), ("configmaps", "v1", "ConfigMap", 200))
-    async with desk() as api:
+    async with start_api_server() as api:
         for resource, api_version, kind, code in kinds:
             await api.create(resource, {"metadata": {"name": "a"}})
             body = {"apiVersion": api_version, "kind": kind, "metadata": metadata}
@@ -51,7 +51,7 @@ async def test_an_apply_cannot_empty_the_revision_of_a_kind_that_requires_one(ve
 
 
 async def test_a_strategic_patch_cannot_merge_into_a_list_with_an_item_without_its_key() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("serviceaccounts", {"metadata": {"name": "a"}, "secrets": [{}]})
         refused = await api.patch("serviceaccounts", "a", {"secrets": [{"name": "b"}]}, PatchType.STRATEGIC)
         assert body_of(refused)["message"] == "map: map[] does not contain declared merge key: name"
@@ -61,7 +61,7 @@ async def test_a_strategic_patch_cannot_merge_into_a_list_with_an_item_without_i
 
 async def test_an_object_with_an_item_without_its_key_stays_open_to_apply() -> None:
     body = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "a", "labels": {"a": "b"}}}
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("serviceaccounts", {"metadata": {"name": "a"}, "secrets": [{}]})
         answer = await api.patch("serviceaccounts", "a", body, PatchType.APPLY, options=Options(field_manager="me"))
         assert answer.code == 200

@@ -11,12 +11,12 @@ import pytest
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import PatchType, Response
 from orchestrator.store.protocol import AFTER
-from tests.apiserver.desk import Desk, body_of, config_map, desk, pod
+from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, start_api_server
 
 
 async def test_patches_of_one_object_share_a_proposal_and_none_is_lost() -> None:
     messages: list[str] = []
-    async with desk(tap=lambda header, _frame: messages.append(header.type)) as api:
+    async with start_api_server(tap=lambda header, _frame: messages.append(header.type)) as api:
         made = await api.create("configmaps", config_map("a"))
         messages.clear()
         answers = await asyncio.gather(
@@ -33,7 +33,7 @@ async def test_patches_of_one_object_share_a_proposal_and_none_is_lost() -> None
 
 
 async def test_each_patch_sees_what_the_one_before_it_made() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a", count="0"))
 
         def step(number: int) -> Any:
@@ -49,7 +49,7 @@ async def test_each_patch_sees_what_the_one_before_it_made() -> None:
 
 
 async def test_an_outdated_revision_is_refused_among_others() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         made = body_of(await api.create("configmaps", config_map("a")))
         stale = {"metadata": {"resourceVersion": made["metadata"]["resourceVersion"]}, "data": {"stale": "x"}}
         patches = [{"data": {"x": "1"}}, {"data": {"y": "1"}}, stale, {"data": {"z": "1"}}]
@@ -59,7 +59,7 @@ async def test_an_outdated_revision_is_refused_among_others() -> None:
 
 
 async def test_the_number_for_a_foreseen_revision_is_no_revision() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a"))
         patches = [
             {"data": {"x": "1"}},
@@ -71,7 +71,7 @@ async def test_the_number_for_a_foreseen_revision_is_no_revision() -> None:
 
 
 async def test_a_delete_ends_the_updates_behind_it() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a"))
         answers = await asyncio.gather(
             api.patch("configmaps", "a", {"data": {"x": "1"}}),
@@ -88,7 +88,7 @@ async def test_a_delete_ends_the_updates_behind_it() -> None:
 async def test_every_answer_is_in_the_history(seed: int, joins: bool) -> None:
     """Random writes of few objects at once: the object in each answer is what a watch shows at that revision."""
     source = random.Random(seed)
-    async with desk(ServerConfig(joins_updates=joins)) as api:
+    async with start_api_server(ServerConfig(joins_updates=joins)) as api:
         _, frames = await api.watch("pods")
         answers: list[Response] = []
 
@@ -112,7 +112,7 @@ async def test_every_answer_is_in_the_history(seed: int, joins: bool) -> None:
             assert shown[answer.revision] == answer.object.parts()
 
 
-async def _write(api: Desk, source: random.Random) -> Response:
+async def _write(api: ApiServerHarness, source: random.Random) -> Response:
     name, number = f"p{source.randrange(2)}", str(source.randrange(5))
     match source.randrange(7):
         case 0:

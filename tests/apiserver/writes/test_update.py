@@ -2,11 +2,11 @@ from __future__ import annotations
 
 from orchestrator.client.protocol import Options, PatchType
 from tests.api.custom.definitions import definition
-from tests.apiserver.desk import body_of, config_map, desk, pod
+from tests.apiserver.harness import body_of, config_map, pod, start_api_server
 
 
 async def test_an_old_revision_is_a_conflict() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a"))
         stale = config_map("a", x="1")
         stale["metadata"]["resourceVersion"] = "1"
@@ -15,14 +15,14 @@ async def test_an_old_revision_is_a_conflict() -> None:
 
 
 async def test_an_update_that_changes_nothing_is_not_written() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         made = await api.create("configmaps", config_map("a", x="1"))
         same = await api.update("configmaps", config_map("a", x="1"))
         assert (same.code, same.revision) == (200, made.revision)
 
 
 async def test_a_status_update_leaves_the_spec_and_its_bytes() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         made = await api.create("pods", pod("p"))
         changed = body_of(made) | {"status": {"phase": "Running"}}
         changed["spec"]["containers"][0]["image"] = "other"
@@ -34,7 +34,7 @@ async def test_a_status_update_leaves_the_spec_and_its_bytes() -> None:
 
 
 async def test_a_spec_update_leaves_the_status() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         made = body_of(await api.create("pods", pod("p")))
         made["status"] = {"phase": "Failed"}
         made["metadata"]["labels"] = {"a": "b"}
@@ -44,21 +44,21 @@ async def test_a_spec_update_leaves_the_status() -> None:
 
 
 async def test_a_merge_patch_changes_what_it_names() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a", x="1", y="2"))
         answer = await api.patch("configmaps", "a", {"data": {"x": None, "z": "3"}})
         assert body_of(answer)["data"] == {"y": "2", "z": "3"}
 
 
 async def test_a_json_patch_whose_test_fails_is_unprocessable() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a", x="1"))
         patch = [{"op": "test", "path": "/data/x", "value": "2"}]
         assert (await api.patch("configmaps", "a", patch, PatchType.JSON)).code == 422
 
 
 async def test_scale_changes_the_replicas_of_its_workload() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
         spec = {"replicas": 1, "selector": {"matchLabels": {"a": "b"}}, "template": template}
         await api.create("deployments", {"metadata": {"name": "d"}, "spec": spec})
@@ -69,7 +69,7 @@ async def test_scale_changes_the_replicas_of_its_workload() -> None:
 
 async def test_a_namespace_is_dropped_from_an_object_that_has_none() -> None:
     """Some tools set the same namespace on all objects of a manifest."""
-    async with desk() as api:
+    async with start_api_server() as api:
         given = {"metadata": {"name": "fast", "namespace": "default"}, "value": 1}
         made = body_of(await api.create("priorityclasses", given))
         assert "namespace" not in made["metadata"]
@@ -80,7 +80,7 @@ async def test_a_namespace_is_dropped_from_an_object_that_has_none() -> None:
 
 
 async def test_a_configuration_without_metadata_is_applied() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a", x="1"))
         body, mine = {"metadata": None, "data": {"y": "2"}}, Options(field_manager="me")
         answer = await api.patch("configmaps", "a", body, PatchType.APPLY, options=mine)
@@ -88,7 +88,7 @@ async def test_a_configuration_without_metadata_is_applied() -> None:
 
 
 async def test_a_definition_is_replaced_only_by_who_names_its_revision() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         made = body_of(await api.create("customresourcedefinitions", definition()))
         unversioned = made | {"metadata": {"name": made["metadata"]["name"]}}
         for part in ("", "status"):
@@ -99,7 +99,7 @@ async def test_a_definition_is_replaced_only_by_who_names_its_revision() -> None
 
 
 async def test_a_patch_may_remove_the_revision_only_where_an_update_needs_none() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a"))
         await api.create("leases", {"metadata": {"name": "a"}})
         patch = {"metadata": {"resourceVersion": None}}
@@ -108,7 +108,7 @@ async def test_a_patch_may_remove_the_revision_only_where_an_update_needs_none()
 
 
 async def test_an_apply_with_a_revision_that_is_no_number_is_a_bad_request() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("configmaps", config_map("a"))
         body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "resourceVersion": "x"}}
         answer = await api.patch("configmaps", "a", body, PatchType.APPLY, options=Options(field_manager="me"))
@@ -116,7 +116,7 @@ async def test_an_apply_with_a_revision_that_is_no_number_is_a_bad_request() -> 
 
 
 async def test_a_status_update_leaves_the_owners_of_a_pod_with_their_manager() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         owned = pod("p")
         owned["metadata"]["ownerReferences"] = [{"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "u"}]
         await api.create("pods", owned)

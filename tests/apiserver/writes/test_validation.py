@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from tests.apiserver.desk import body_of, config_map, define, desk
+from tests.apiserver.harness import body_of, config_map, define, start_api_server
 
 NAMES = {"plural": "widgets", "singular": "widget", "kind": "Widget", "listKind": "WidgetList"}
 SLOW = "self.n.all(a, self.n.all(b, a < b + 1000))"
@@ -20,7 +20,7 @@ async def test_other_requests_run_while_costly_rules_are_evaluated(last: str, co
     schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
     version = {"name": "v1", "served": True, "storage": True, "schema": schema}
     its = {"group": "example.com", "scope": "Namespaced", "names": NAMES, "versions": [version]}
-    async with desk() as api:
+    async with start_api_server() as api:
         await define(api, {"metadata": {"name": "widgets.example.com"}, "spec": its})
         costly = {"metadata": {"name": "a"}, "spec": {"n": list(range(100))}}
         slow = asyncio.ensure_future(api.create("widgets", costly))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import tempfile
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
@@ -36,8 +36,9 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.mounts import Mounts
 from orchestrator.kubelet.volumes.readers import Readers
 from orchestrator.kubelet.volumes.sources import Sources
-from tests.controllers.stage import Stage, stage
+from tests.controllers.harness import ControllerHarness
 from tests.csi.driver import NAME, TOPOLOGY, Driver, link
+from tests.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
 NODE = "n1"
@@ -48,7 +49,7 @@ HANDLE = "volume-1"
 class Machine:
     """A node with a driver."""
 
-    def __init__(self, s: Stage, folder: Path) -> None:
+    def __init__(self, s: ControllerHarness, folder: Path) -> None:
         self.client: Client = s.client
         self.folder = folder
         self.clock = s.system.clock
@@ -66,7 +67,7 @@ class Machine:
     async def register(self) -> None:
         await self.server.start(path=str(self.root.real / "plugins_registry/driver.sock"))
         await self.csi.open()
-        await until(lambda: self.registered())
+        await wait_until(self.registered)
 
     async def registered(self) -> bool:
         held = await self.client.list(CSINODES)
@@ -82,7 +83,7 @@ class Machine:
 @asynccontextmanager
 async def machine(**driver: Any) -> AsyncIterator[Machine]:
     """``driver`` is the spec of the CSIDriver."""
-    async with stage() as s:
+    async with ControllerHarness.start() as s:
         with tempfile.TemporaryDirectory() as folder:
             one = Machine(s, Path(folder))
             await s.client.create(NODES, {"apiVersion": "v1", "kind": "Node", "metadata": {"name": NODE}})
@@ -97,14 +98,6 @@ async def machine(**driver: Any) -> AsyncIterator[Machine]:
                 await one.csi.close()
                 one.server.close()
                 await one.server.wait_closed()
-
-
-async def until(check: Callable[[], Awaitable[bool]]) -> None:
-    async with asyncio.timeout(20):
-        while True:
-            if await check():
-                return
-            await asyncio.sleep(0.01)
 
 
 def pod(name: str = "p", uid: str = "u1") -> Pod:
@@ -141,7 +134,7 @@ async def test_a_driver_whose_socket_is_gone_leaves_the_csinode() -> None:
         async def gone() -> bool:
             return not (await m.client.get(CSINODES, NODE))["spec"]["drivers"]
 
-        await until(gone)
+        await wait_until(gone)
         with pytest.raises(RuntimeFailure, match="not found in the list of registered CSI drivers"):
             m.csi.drivers.get(NAME)
 
@@ -171,7 +164,7 @@ async def test_an_attached_volume_waits_for_its_attachment_and_is_in_use() -> No
         async def in_use() -> bool:
             return "volumesInUse" in (await m.client.get(NODES, NODE)).get("status", {})
 
-        await until(in_use)
+        await wait_until(in_use)
         assert m.asked("NodeStageVolume") == []
         status = {"attached": True, "attachmentMetadata": {"device": "/dev/x"}}
         metadata = {"name": attachment_name(HANDLE, NAME, NODE)}
@@ -185,7 +178,7 @@ async def test_an_attached_volume_waits_for_its_attachment_and_is_in_use() -> No
         async def unused() -> bool:
             return not (await m.client.get(NODES, NODE))["status"].get("volumesInUse")
 
-        await until(unused)
+        await wait_until(unused)
 
 
 async def test_an_ephemeral_volume_learns_of_its_pod_and_gets_the_secret() -> None:
@@ -239,7 +232,7 @@ async def test_a_claim_that_was_enlarged_grows_on_the_node() -> None:
             held = await m.client.get(PERSISTENTVOLUMECLAIMS, "data", "default")
             return bool(held["status"]["capacity"] == {"storage": "2Gi"})
 
-        await until(grown)
+        await wait_until(grown)
         assert [one.capacity_range.required_bytes for one in m.asked("NodeExpandVolume")] == [2 * 2**30]
         assert "conditions" not in (await m.client.get(PERSISTENTVOLUMECLAIMS, "data", "default"))["status"]
 
@@ -259,7 +252,7 @@ async def test_a_volume_of_a_pod_that_was_deleted_without_a_kubelet_is_unmounted
         async def unmounted() -> bool:
             return not m.target("u1").exists()
 
-        await until(unmounted)
+        await wait_until(unmounted)
         assert m.target(kept).exists()
 
 
@@ -273,7 +266,7 @@ async def test_a_failing_unmount_is_repeated_until_the_driver_answers() -> None:
         async def asked() -> bool:
             return bool(m.csi._releases)
 
-        await until(asked)
+        await wait_until(asked)
         with pytest.raises(RuntimeFailure, match="still being unmounted"):
             await m.mounts.prepare(pod(), VOLUME, Readers())
         m.driver.failing.clear()

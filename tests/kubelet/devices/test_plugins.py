@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
 import tempfile
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
@@ -19,6 +18,7 @@ from orchestrator.kubelet.node import NodeConfig, node_status
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Device, Machine
 from tests.kubelet.devices.plugin import RESOURCE, Plugin
+from tests.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
 
@@ -38,19 +38,11 @@ async def offered(devices: DevicePlugins) -> AsyncIterator[Plugin]:
     """The plugin, after the node has seen its devices."""
     plugin = Plugin(devices.folder)
     await plugin.register()
-    await until(lambda: devices.amounts()[1] == {RESOURCE: "2"})
+    await wait_until(lambda: devices.amounts()[1] == {RESOURCE: "2"})
     try:
         yield plugin
     finally:
         await plugin.close()
-
-
-async def until(check: Callable[[], bool]) -> None:
-    async with asyncio.timeout(20):
-        while True:
-            if check():
-                return
-            await asyncio.sleep(0.005)
 
 
 async def test_the_node_has_what_the_plugin_lists() -> None:
@@ -59,7 +51,7 @@ async def test_the_node_has_what_the_plugin_lists() -> None:
             assert devices.amounts() == ({RESOURCE: "2"}, {RESOURCE: "2"})
             plugin.health["b"] = "Unhealthy"
             plugin.changed.set()
-            await until(lambda: devices.amounts() == ({RESOURCE: "2"}, {RESOURCE: "1"}))
+            await wait_until(lambda: devices.amounts() == ({RESOURCE: "2"}, {RESOURCE: "1"}))
 
 
 async def test_a_container_gets_devices_of_its_own_and_keeps_them() -> None:

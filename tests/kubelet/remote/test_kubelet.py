@@ -27,7 +27,7 @@ from orchestrator.composition.identities import node
 from orchestrator.kubelet.remote.door import KubeletDoor
 from orchestrator.kubelet.remote.kubelet import RemoteKubelet
 from tests.apiserver.kubelet import StreamKubelet
-from tests.controllers.served import served
+from tests.controllers.control_plane import start_control_plane
 
 pytestmark = pytest.mark.real_loop
 LOOPBACK = "127.0.0.1"
@@ -40,7 +40,7 @@ class Caller(Actor):
         return self
 
 
-class Stage(NamedTuple):
+class RemoteKubeletHarness(NamedTuple):
     system: System
     kubelet: Ref[Any]
     caller: Any
@@ -60,7 +60,7 @@ class Stage(NamedTuple):
 
 
 @asynccontextmanager
-async def stage(folder: Path, *, trusted: bool = True) -> AsyncIterator[Stage]:
+async def start_remote_kubelet(folder: Path, *, trusted: bool = True) -> AsyncIterator[RemoteKubeletHarness]:
     now = datetime.datetime.now(datetime.UTC)
     cluster, own = make_ca(now), make_ca(now, "here")
     admin = make_client(cluster, now, "kube-apiserver-kubelet-client", ["system:masters"])
@@ -68,7 +68,7 @@ async def stage(folder: Path, *, trusted: bool = True) -> AsyncIterator[Stage]:
     def make_tls() -> ssl.SSLContext:
         return server_context(make_serving(own, now, ["here"]), cluster, folder, "kubelet")
 
-    async with served() as at:
+    async with start_control_plane() as at:
         local = await at.system.spawn(StreamKubelet)
         with socket.create_server((LOOPBACK, 0)) as listener:
             listener.setblocking(False)
@@ -86,13 +86,13 @@ async def stage(folder: Path, *, trusted: bool = True) -> AsyncIterator[Stage]:
             remote = await at.system.spawn(lambda: RemoteKubelet(door), restart=temporary)
             owner: Caller = Caller()
             await at.system.spawn(lambda: owner, restart=temporary)
-            yield Stage(at.system, remote, owner)
+            yield RemoteKubeletHarness(at.system, remote, owner)
             await at.system.stop_actor(remote)
             await at.system.stop_actor(port)
 
 
 async def test_logs_and_programs_are_those_of_the_other_machine(tmp_path: Path) -> None:
-    async with stage(tmp_path) as at:
+    async with start_remote_kubelet(tmp_path) as at:
         assert await at.said(partial(OpenLog, "uid", "c")) == (b"line 1\nline 2\n", Finished())
         assert await at.said(partial(OpenExec, "uid", "c", ["echo", "hi"])) == (b"echo hi\n", Finished(0))
         assert await at.said(partial(OpenExec, "uid", "c", ["false"])) == (b"", Finished(1))
@@ -100,33 +100,33 @@ async def test_logs_and_programs_are_those_of_the_other_machine(tmp_path: Path) 
 
 async def test_input_arrives_whole_and_in_order(tmp_path: Path) -> None:
     sent = [bytes((97 + number % 26,)) * 50_000 for number in range(60)]
-    async with stage(tmp_path) as at:
+    async with start_remote_kubelet(tmp_path) as at:
         output, end = await at.said(partial(OpenPort, "uid", 80), *sent)
         assert output == b"".join(sent).upper()
         assert end == Finished()
 
 
 async def test_a_refusal_keeps_its_code(tmp_path: Path) -> None:
-    async with stage(tmp_path) as at:
+    async with start_remote_kubelet(tmp_path) as at:
         with pytest.raises(StatusError) as refused:
             await at.said(partial(OpenExec, "uid", "c", ["missing"]))
         assert (refused.value.code, refused.value.message) == (400, "container not found")
 
 
 async def test_figures_come_from_the_other_machine(tmp_path: Path) -> None:
-    async with stage(tmp_path) as at:
+    async with start_remote_kubelet(tmp_path) as at:
         assert await at.kubelet.ask(NodeStats(machine=True), 5) == StreamKubelet.usage
         assert await at.kubelet.ask(PodStats(), 5) == []
 
 
 async def test_a_machine_that_the_node_has_not_named_gets_nothing(tmp_path: Path) -> None:
-    async with stage(tmp_path, trusted=False) as at:
+    async with start_remote_kubelet(tmp_path, trusted=False) as at:
         with pytest.raises(Refused, match="certificate verify failed"):
             await at.kubelet.ask(NodeStats(), 5)
 
 
 async def test_a_lost_connection_ends_the_session(tmp_path: Path) -> None:
-    async with stage(tmp_path) as at, Session(at.caller) as session:
+    async with start_remote_kubelet(tmp_path) as at, Session(at.caller) as session:
         await session.open(at.kubelet, OpenPort("uid", 80, session.sink))
         at.system.kill(at.kubelet.path)
         async with asyncio.timeout(5):

@@ -28,6 +28,7 @@ from tests.kubelet.runtime_conformance import (
     text,
     wait_for,
 )
+from tests.polling import wait_until
 
 if TYPE_CHECKING:
     from orchestrator.kubelet.runtime.cri.runtime import CriRuntime
@@ -97,17 +98,13 @@ async def test_a_restarted_kubelet_adopts_its_own_pods_alone(kit: Kit, tmp_path:
     assert await other.pods() == []
     await other.close()
     await kit.runtime.kill_container(container_id)
-    async with asyncio.timeout(5):
-        while UID not in told:  # noqa: ASYNC110
-            await asyncio.sleep(0.02)
+    await wait_until(lambda: UID in told, timeout_seconds=5)
     await run(kit, attempt=1)
 
 
 async def test_containers_outlive_a_runtime_that_is_killed(kit: Kit, runtime: CriRuntime, engine: Containerd) -> None:
     async def told(is_down: bool) -> None:
-        async with asyncio.timeout(20):
-            while bool(runtime.problem) is not is_down:  # noqa: ASYNC110
-                await asyncio.sleep(0.02)
+        await wait_until(lambda: bool(runtime.problem) is is_down)
 
     await runtime.start(lambda uid: None)
     await sandbox(kit)

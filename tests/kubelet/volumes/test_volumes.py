@@ -9,16 +9,14 @@ from typing import Any
 
 import pytest
 
-from actors import LoopClock, System
-from orchestrator.client.client import Client
-from orchestrator.client.fake import FakeApi
+from actors import LoopClock
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, SECRETS
-from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity
 from orchestrator.kubelet.downward import Place
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.sources import Sources
 from orchestrator.kubelet.volumes.volumes import Volumes
+from tests.harness import FakeApiHarness
 from tests.kubelet.pods import container, manifest, view
 
 pytestmark = pytest.mark.real_loop
@@ -29,13 +27,12 @@ PROVISIONED = {"metadata": {"name": "v", "annotations": {"pv.kubernetes.io/provi
 CLAIM = {"name": "data", "persistentVolumeClaim": {"claimName": "c"}}
 
 
-class Node:
+class VolumeHarness(FakeApiHarness):
     """Prepares the volumes of pods and shows their modes and groups."""
 
-    def __init__(self, client: Client, folder: Path) -> None:
-        self.client = client
-        self.folder = folder
-        self.volumes = Volumes(folder / "volumes", Sources(client, LoopClock()))
+    IDENTITY = Identity("system:node:node-1")
+    folder: Path
+    volumes: Volumes
 
     async def prepare(self, *volumes: dict[str, Any], uid: str = "u1", **security: Any) -> None:
         self.pod = view(manifest(container(), uid=uid))
@@ -57,17 +54,20 @@ class Node:
 
 
 @pytest.fixture
-async def node(tmp_path: Path) -> AsyncIterator[Node]:
-    async with System() as system:
-        api = await system.spawn(FakeApi, name="api")
-        yield Node(Client(MailboxTransport(api, Identity("system:node:node-1"))), tmp_path)
+async def node(tmp_path: Path) -> AsyncIterator[VolumeHarness]:
+    async with VolumeHarness.start() as harness:
+        harness.folder = tmp_path
+        harness.volumes = Volumes(tmp_path / "volumes", Sources(harness.client, LoopClock()))
+        yield harness
 
 
 @pytest.mark.parametrize(
     ("security", "expected"),
     [({}, ("0o777", os.getegid())), ({"fsGroup": GROUP}, ("0o2777", GROUP))],
 )
-async def test_an_empty_directory_is_for_everybody(node: Node, security: dict[str, Any], expected: object) -> None:
+async def test_an_empty_directory_is_for_everybody(
+    node: VolumeHarness, security: dict[str, Any], expected: object
+) -> None:
     await node.prepare({"name": "tmp", "emptyDir": {}}, **security)
     assert await node.mode("tmp") == expected
 
@@ -82,7 +82,7 @@ async def test_an_empty_directory_is_for_everybody(node: Node, security: dict[st
     ],
 )
 async def test_a_private_secret_is_readable_for_the_group(
-    node: Node, mode: int | None, security: dict[str, Any], expected: str
+    node: VolumeHarness, mode: int | None, security: dict[str, Any], expected: str
 ) -> None:
     await node.client.create(SECRETS, {"metadata": {"name": "s", "namespace": "default"}, "data": {"key": "eA=="}})
     body = {"secretName": "s"} | ({} if mode is None else {"defaultMode": mode})
@@ -90,7 +90,7 @@ async def test_a_private_secret_is_readable_for_the_group(
     assert (await node.mode("keys", "key"))[0] == expected
 
 
-async def test_a_provisioned_directory_is_for_everybody_and_gets_the_group(node: Node, tmp_path: Path) -> None:
+async def test_a_provisioned_directory_is_for_everybody_and_gets_the_group(node: VolumeHarness, tmp_path: Path) -> None:
     await node.claim(**PROVISIONED, spec={"hostPath": {"path": str(tmp_path / "claim")}})
     await node.prepare(CLAIM)
     assert (await node.mode("data"))[0] == "0o777"
@@ -99,7 +99,7 @@ async def test_a_provisioned_directory_is_for_everybody_and_gets_the_group(node:
     assert await node.mode("data") == ("0o2777", GROUP)
 
 
-async def test_files_keep_their_modes_if_the_root_has_the_group_already(node: Node, tmp_path: Path) -> None:
+async def test_files_keep_their_modes_if_the_root_has_the_group_already(node: VolumeHarness, tmp_path: Path) -> None:
     await node.claim(**PROVISIONED, spec={"hostPath": {"path": str(tmp_path / "claim")}})
     await node.prepare(CLAIM, fsGroup=GROUP)
     (tmp_path / "claim" / "private").touch(0o600)
@@ -114,20 +114,20 @@ async def test_files_keep_their_modes_if_the_root_has_the_group_already(node: No
     assert (await node.mode("data", "private"))[0] == "0o660"
 
 
-async def test_a_directory_of_the_host_keeps_its_group(node: Node, tmp_path: Path) -> None:
+async def test_a_directory_of_the_host_keeps_its_group(node: VolumeHarness, tmp_path: Path) -> None:
     (tmp_path / "host").mkdir(0o700)
     await node.claim(spec={"hostPath": {"path": str(tmp_path / "host")}})
     await node.prepare(CLAIM, fsGroup=GROUP)
     assert (await node.mode("data"))[0] == "0o700"
 
 
-async def test_a_local_volume_must_exist(node: Node, tmp_path: Path) -> None:
+async def test_a_local_volume_must_exist(node: VolumeHarness, tmp_path: Path) -> None:
     await node.claim(spec={"local": {"path": str(tmp_path / "disk")}})
     with pytest.raises(RuntimeFailure, match=r'path ".*/disk" does not exist'):
         await node.prepare(CLAIM)
 
 
 @pytest.mark.parametrize("kind", ["CharDevice", "Socket", "File"])
-async def test_the_type_of_a_host_path_is_checked(node: Node, tmp_path: Path, kind: str) -> None:
+async def test_the_type_of_a_host_path_is_checked(node: VolumeHarness, tmp_path: Path, kind: str) -> None:
     with pytest.raises(RuntimeFailure, match="hostPath type check failed"):
         await node.prepare({"name": "host", "hostPath": {"path": str(tmp_path), "type": kind}})

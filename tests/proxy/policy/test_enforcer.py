@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
 from typing import Any
 
-from actors import Ref, System, child
-from orchestrator.client.client import Client
-from orchestrator.client.fake import FakeApi
+from actors import child
 from orchestrator.client.informers import Informers
 from orchestrator.client.isolation import Isolate
 from orchestrator.client.kinds import EVENTS, NAMESPACES, NETWORKPOLICIES, PODS
-from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.client.protocol import Identity
-from orchestrator.client.recorder import EventWriter, Recorder
 from orchestrator.proxy.errors import RulesError
 from orchestrator.proxy.nftables.ruleset import Ruleset
 from orchestrator.proxy.policy.enforcer import Enforcer
+from tests.harness import FakeApiHarness
 
 
 class Recorded:
@@ -35,12 +31,9 @@ class Recorded:
         return set(self.every[-1].lookups["ingress4"].elements) if self.every[-1] else set()
 
 
-class Stage:
-    def __init__(self, system: System, client: Client, informers: Informers, filter_: Recorded) -> None:
-        self.system = system
-        self.client = client
-        self.informers = informers
-        self.filter = filter_
+class EnforcerHarness(FakeApiHarness):
+    informers: Informers
+    filter: Recorded
 
     async def pod(self, name: str, address: str, **spec: Any) -> None:
         status = {"phase": "Running", "podIP": address, "podIPs": [{"ip": address}]}
@@ -50,27 +43,18 @@ class Stage:
         spec = {"podSelector": {}, "policyTypes": ["Ingress"]}
         await self.client.create(NETWORKPOLICIES, {"metadata": {"name": "deny"}, "spec": spec}, "default")
 
-    async def settle(self, seconds: float = 1.0) -> None:
-        await self.system.clock.sleep(seconds)
-
 
 @asynccontextmanager
-async def stage() -> AsyncIterator[Stage]:
-    async with System(seed=1) as system:
-        api = await system.spawn(child(FakeApi), name="api")
-        client = Client(MailboxTransport(api, Identity("test")))
-        writer = await system.spawn(child(EventWriter, client, "kube-proxy"), name="events")
-
-        async def spawn(factory: Callable[[], Any], name: str) -> Ref[Any]:
-            return await system.spawn(child(factory), name=name)
-
-        informers, recorded = Informers(client, spawn), Recorded()
-        await system.spawn(child(Enforcer, informers, Recorder(writer), recorded), name="enforcer")
-        yield Stage(system, client, informers, recorded)
+async def start_enforcer() -> AsyncIterator[EnforcerHarness]:
+    async with EnforcerHarness.start() as harness:
+        recorder = await harness.start_recorder("kube-proxy")
+        harness.informers, harness.filter = harness.create_informers(), Recorded()
+        await harness.system.spawn(child(Enforcer, harness.informers, recorder, harness.filter), name="enforcer")
+        yield harness
 
 
 async def test_pods_are_watched_from_the_first_policy_on() -> None:
-    async with stage() as on:
+    async with start_enforcer() as on:
         await on.client.create(NAMESPACES, {"metadata": {"name": "default"}})
         await on.pod("web", "10.0.0.1")
         await on.settle()
@@ -81,7 +65,7 @@ async def test_pods_are_watched_from_the_first_policy_on() -> None:
 
 
 async def test_the_rules_follow_pods_and_end_with_the_last_policy() -> None:
-    async with stage() as on:
+    async with start_enforcer() as on:
         await on.policy()
         await on.pod("web", "10.0.0.1")
         await on.pod("agent", "10.0.0.9", hostNetwork=True)
@@ -96,7 +80,7 @@ async def test_the_rules_follow_pods_and_end_with_the_last_policy() -> None:
 
 
 async def test_a_refusal_causes_one_event_and_is_retried() -> None:
-    async with stage() as on:
+    async with start_enforcer() as on:
         on.filter.problem = "no permission"
         await on.policy()
         await on.settle(12.0)
@@ -110,7 +94,7 @@ async def test_a_refusal_causes_one_event_and_is_retried() -> None:
 
 
 async def test_a_pod_is_isolated_before_its_status_has_the_address() -> None:
-    async with stage() as on:
+    async with start_enforcer() as on:
         await on.client.create(PODS, {"metadata": {"name": "web"}, "status": {"phase": "Pending"}}, "default")
         await on.policy()
         await on.settle()
@@ -128,7 +112,7 @@ async def test_a_pod_is_isolated_before_its_status_has_the_address() -> None:
 
 
 async def test_without_policies_a_pod_starts_at_once() -> None:
-    async with stage() as on:
+    async with start_enforcer() as on:
         await on.system.ref("enforcer").ask(Isolate("default", "web", {}, ("10.0.0.1",)), 1.0)
         assert on.filter.every == []
         assert on.informers.kinds() == [NETWORKPOLICIES]

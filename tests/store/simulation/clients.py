@@ -15,7 +15,7 @@ from orchestrator.store.machine import Applied, Denied
 from orchestrator.store.member import Lost
 from orchestrator.store.protocol import BatchReply, Change, Get, LeaseReply, Outcome, Result, TxnReply
 from orchestrator.store.reading import get
-from tests.store.simulation.node import Node
+from tests.store.simulation.node import SimulatedMember
 from tests.store.simulation.world import World
 
 KEYS = ("a/1", "a/2", "b/1", "b/2")
@@ -66,7 +66,7 @@ class Place(Protocol):
     tries: int
     """The maximum number of times that a client sends the same write."""
 
-    def some_node(self) -> Node | None:
+    def some_node(self) -> SimulatedMember | None:
         """A random member that is up."""
 
 
@@ -76,7 +76,12 @@ READS = 0.35
 
 class Client:
     def __init__(
-        self, place: Place, number: int, *, choose: Callable[[], Node | None] | None = None, reads: float = READS
+        self,
+        place: Place,
+        number: int,
+        *,
+        choose: Callable[[], SimulatedMember | None] | None = None,
+        reads: float = READS,
     ) -> None:
         """``choose`` returns the member to ask; such a client sends its requests almost without a pause. Without it,
         each request goes to a random member."""
@@ -230,7 +235,9 @@ class Passing(Client):
     """A client that exists until ``end`` and sends requests almost without a pause to the member that ``choose``
     returns."""
 
-    def __init__(self, place: Place, number: int, choose: Callable[[], Node | None], reads: float, end: float) -> None:
+    def __init__(
+        self, place: Place, number: int, choose: Callable[[], SimulatedMember | None], reads: float, end: float
+    ) -> None:
         super().__init__(place, number, choose=choose, reads=reads)
         self._end = end
 
@@ -239,7 +246,7 @@ class Passing(Client):
         super()._next()
 
 
-def _confirm(node: Node, answer: object) -> None:
+def _confirm(node: SimulatedMember, answer: object) -> None:
     node.member.catch_up()
     node.member.read(answer)  # type: ignore[arg-type]
 
@@ -324,6 +331,6 @@ class Holder:
             node.do(lambda: _keep(node, lease, answer))
 
 
-def _keep(node: Node, lease: int, answer: object) -> None:
+def _keep(node: SimulatedMember, lease: int, answer: object) -> None:
     node.member.catch_up()
     node.member.keep_alive(lease, answer)  # type: ignore[arg-type]

@@ -13,7 +13,7 @@ from orchestrator.store.errors import UnknownFormat
 from orchestrator.store.protocol import Change
 from tests.store.simulation.clients import Client, Passing
 from tests.store.simulation.clients import Place as Users
-from tests.store.simulation.node import Node
+from tests.store.simulation.node import SimulatedMember
 from tests.store.simulation.software import CURRENT, NEXT, OLDER
 from tests.store.simulation.world import Network
 
@@ -31,9 +31,9 @@ class Place(Users, Protocol):
     """The part of ``Universe`` that faults use."""
 
     network: Network
-    nodes: dict[int, Node]
+    nodes: dict[int, SimulatedMember]
 
-    def leader(self) -> Node | None: ...
+    def leader(self) -> SimulatedMember | None: ...
 
     def add_node(self) -> int: ...
 
@@ -87,7 +87,7 @@ class Faults:
             self._draw.choice(self._kinds)()
             self._world.after(50 + self._draw.random() * self._often * 2, self._next)
 
-    def led(self, node: Node) -> None:
+    def led(self, node: SimulatedMember) -> None:
         """Called for each new leader. Crashes at this moment are the most likely to reveal bugs."""
         if self.stopped:
             return
@@ -106,20 +106,20 @@ class Faults:
 
     # Who
 
-    def _some(self) -> Node:
+    def _some(self) -> SimulatedMember:
         return self._draw.choice(list(self._place.nodes.values()))
 
-    def _target(self) -> Node:
+    def _target(self) -> SimulatedMember:
         """The member for the next fault: the leader in more than half of the cases."""
         leader = self._place.leader()
         return leader if leader is not None and self._draw.random() < 0.6 else self._some()
 
-    def _others(self, node: Node) -> list[int]:
+    def _others(self, node: SimulatedMember) -> list[int]:
         return [number for number in self._place.nodes if number != node.number]
 
     # Machines
 
-    def _crash_node(self, node: Node, life: int) -> None:
+    def _crash_node(self, node: SimulatedMember, life: int) -> None:
         if node.life != life or self.stopped:
             return
         self._happened("crash")
@@ -127,7 +127,7 @@ class Faults:
         self._break_connections(node)
         self._world.after(20 + self._draw.random() * self._draw.choice([60, 1500]), self._restart, node, node.life)
 
-    def _restart(self, node: Node, life: int) -> None:
+    def _restart(self, node: SimulatedMember, life: int) -> None:
         if node.life == life:
             node.start()
             self._happened("restart of one")
@@ -153,7 +153,7 @@ class Faults:
             node.pause()
             self._world.after(100 + self._draw.random() * 2000, self._go_on, node, node.life)
 
-    def _go_on(self, node: Node, life: int) -> None:
+    def _go_on(self, node: SimulatedMember, life: int) -> None:
         if node.life == life and node.paused:
             node.go_on()
 
@@ -186,7 +186,7 @@ class Faults:
             node.software = following
             self._world.after(20 + self._draw.random() * 60, self._begin_upgraded, node, node.life)
 
-    def _begin_upgraded(self, node: Node, life: int) -> None:
+    def _begin_upgraded(self, node: SimulatedMember, life: int) -> None:
         self._restart(node, life)
         if self._draw.random() < 0.4:
             self._world.after(self._draw.random() * 10, self._crash_node, node, node.life)
@@ -211,7 +211,7 @@ class Faults:
 
     # The network
 
-    def _break_connections(self, node: Node) -> None:
+    def _break_connections(self, node: SimulatedMember) -> None:
         """Break the connections of ``node``. Most other members notice it soon, even if ``node`` itself works."""
         for number in self._others(node):
             if self._draw.random() < 0.8:
@@ -219,19 +219,19 @@ class Faults:
                 self._happened("connection broken")
                 self._world.after(0.5 + self._draw.random() * 30, self._lose, other, other.life, node.number)
 
-    def _lose(self, node: Node, life: int, lost: int) -> None:
+    def _lose(self, node: SimulatedMember, life: int, lost: int) -> None:
         if node.life == life and node.up:
             node.do(lambda: node.member.lost(lost))
 
     def _break(self) -> None:
         self._break_connections(self._target())
 
-    def _cut(self, node: Node, milliseconds: float, *, inward: bool = True, outward: bool = True) -> None:
+    def _cut(self, node: SimulatedMember, milliseconds: float, *, inward: bool = True, outward: bool = True) -> None:
         self._happened("partition both ways" if inward and outward else "partition one way")
         self._place.network.isolate(node.number, self._others(node), inward=inward, outward=outward)
         self._world.after(milliseconds, self._rejoin, node)
 
-    def _rejoin(self, node: Node) -> None:
+    def _rejoin(self, node: SimulatedMember) -> None:
         if not self.stopped:
             self._place.network.rejoin(node.number)
 
@@ -276,7 +276,7 @@ class Faults:
             to = self._draw.choice(list(self._place.nodes))
             self._ask(leader, lambda: leader.member.replica.raft.transfer(to))
 
-    def _ask(self, node: Node, action: Callable[[], object]) -> None:
+    def _ask(self, node: SimulatedMember, action: Callable[[], object]) -> None:
         def careful() -> None:
             try:
                 action()
@@ -344,7 +344,7 @@ class Faults:
         end = self._world.now + milliseconds
         return lambda: self._world.now >= end
 
-    def _other_leads(self, than: Node | None) -> Callable[[], bool]:
+    def _other_leads(self, than: SimulatedMember | None) -> Callable[[], bool]:
         return lambda: (found := self._place.leader()) is not None and found is not than
 
     def _old_entries_come_back(self) -> Script:
@@ -406,7 +406,7 @@ class Faults:
             yield self._pass(end - self._world.now)
             network.rejoin_all()
 
-    def _depose(self, leader: Node) -> None:
+    def _depose(self, leader: SimulatedMember) -> None:
         """Depose the leader in one of several ways: isolate it, in one direction or both, pause it, or let it transfer
         the leadership without learning the result.
 
@@ -443,13 +443,13 @@ class Faults:
         if not self.stopped:
             self._place.network.isolate(one, [two])
 
-    def _silence(self, node: Node) -> None:
+    def _silence(self, node: SimulatedMember) -> None:
         """Lose all new messages of the node. Those that are on their way still arrive."""
         if not self.stopped:
             pairs = [(node.number, other) for other in self._others(node)]
             self._place.network.silenced |= {*pairs, *((other, one) for one, other in pairs)}
 
-    def _usurp(self, leader: Node, usurper: int) -> None:
+    def _usurp(self, leader: SimulatedMember, usurper: int) -> None:
         """Isolate the leader. The members that it could reach are restarted, or only notice the broken connection."""
         self._place.quiet = False
         if self.stopped:
@@ -468,19 +468,19 @@ class Faults:
             else:
                 self._lose(node, node.life, leader.number)
 
-    def _cut_inward(self, node: Node) -> None:
+    def _cut_inward(self, node: SimulatedMember) -> None:
         if not self.stopped:
             self._place.network.isolate(node.number, self._others(node), outward=False)
 
-    def _successor(self, old: Node) -> Callable[[], Node | None]:
-        def choose() -> Node | None:
+    def _successor(self, old: SimulatedMember) -> Callable[[], SimulatedMember | None]:
+        def choose() -> SimulatedMember | None:
             others = [node for node in self._place.nodes.values() if node.ready and node is not old]
             leading = [node for node in others if node.member.leads]
             return self._draw.choice(leading or others) if others else None
 
         return choose
 
-    def _propose_to(self, node: Node) -> None:
+    def _propose_to(self, node: SimulatedMember) -> None:
         change = Change("alone", (b"alone %d" % round(self._world.now),))
         node.do(lambda: node.member.propose(Write(round(self._world.now), [change]), None))
 

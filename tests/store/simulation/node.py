@@ -49,7 +49,7 @@ class _Observed(Member):
         super()._on_restored()
 
 
-class Node:
+class SimulatedMember:
     """Reports events through callbacks: ``applied`` (node, applied entries), ``extended`` (node, lease, milliseconds),
     ``led`` (node) when the member has become leader, ``told`` (subscriber, frame) for a frame of a watch.
     """
@@ -63,9 +63,9 @@ class Node:
         *,
         leases: bool,
         send: Callable[[Wire], None],
-        applied: Callable[[Node, Done], None],
-        extended: Callable[[Node, int, int], None],
-        led: Callable[[Node], None],
+        applied: Callable[[SimulatedMember, Done], None],
+        extended: Callable[[SimulatedMember, int, int], None],
+        led: Callable[[SimulatedMember], None],
         told: Callable[[Ref[Any], Tell], bool],
     ) -> None:
         draw = world.random

@@ -22,7 +22,7 @@ from tests.store.checks.model import agree, replay
 from tests.store.checks.safety import Safety, match
 from tests.store.simulation.clients import MAX_TRIES, Client, Holder, Operation, Renewal
 from tests.store.simulation.faults import Faults
-from tests.store.simulation.node import Node
+from tests.store.simulation.node import SimulatedMember
 from tests.store.simulation.software import CURRENT, NEWER, OLDER
 from tests.store.simulation.watchers import Watcher
 from tests.store.simulation.world import Network, World
@@ -57,7 +57,7 @@ class Universe:
             self.tally.happened("answers soon forgotten")
         mixed = self._installed != (CURRENT,)
         self.network = Network(self.world, self._deliver, lambda number: self.nodes[number].software, mixed=mixed)
-        self.nodes: dict[int, Node] = {}
+        self.nodes: dict[int, SimulatedMember] = {}
         self.safety = Safety()
         self.operations: list[Operation] = []
         self.renewals: list[Renewal] = []
@@ -93,11 +93,11 @@ class Universe:
 
     # Used by clients and faults
 
-    def some_node(self) -> Node | None:
+    def some_node(self) -> SimulatedMember | None:
         up = [node for node in self.nodes.values() if node.up]
         return self.world.random.choice(up) if up else None
 
-    def leader(self) -> Node | None:
+    def leader(self) -> SimulatedMember | None:
         """The leader with the highest term."""
         leading = [node for node in self.nodes.values() if node.ready and node.member.leads]
         return max(leading, key=lambda node: node.member.replica.raft.term, default=None)
@@ -108,7 +108,7 @@ class Universe:
         return number
 
     def _make(self, number: int) -> None:
-        self.nodes[number] = node = Node(
+        self.nodes[number] = node = SimulatedMember(
             self.world,
             number,
             self._founders,
@@ -140,7 +140,7 @@ class Universe:
     def _told(self, subscriber: Ref[Any], message: Tell) -> bool:
         return self._by_path[subscriber.path].told(message)
 
-    def _applied(self, node: Node, done: Done) -> None:
+    def _applied(self, node: SimulatedMember, done: Done) -> None:
         for entry, result in done:
             fresh = entry.index not in self.safety.committed
             if fresh and result is None:
@@ -166,13 +166,13 @@ class Universe:
                     self.tally.happened("learner promoted")
             self.tally["member removed"] += len(set(old.members) - set(config.members))
 
-    def _extended(self, node: Node, lease: int, milliseconds: int) -> None:
+    def _extended(self, node: SimulatedMember, lease: int, milliseconds: int) -> None:
         self._keeper(node).extended(node.member.replica.raft.term, lease, milliseconds / 1000, node.seconds())
 
-    def _keeper(self, node: Node) -> leases.Keeping:
+    def _keeper(self, node: SimulatedMember) -> leases.Keeping:
         return self._keeping.setdefault(node.number, leases.Keeping())
 
-    def _has_led(self, node: Node) -> None:
+    def _has_led(self, node: SimulatedMember) -> None:
         raft = node.member.replica.raft
         if raft.term > self._term:
             self.tally["leader changed"] += self._term > 0
@@ -216,7 +216,7 @@ class Universe:
                 return
         raise Violation(f"no progress {PEACE_MILLISECONDS:.0f} ms after everything was healed: {self._state()}")
 
-    def _write(self, node: Node, written: set[int], asked: set[int]) -> None:
+    def _write(self, node: SimulatedMember, written: set[int], asked: set[int]) -> None:
         def answer(result: Applied | Lost) -> None:
             if isinstance(result, Applied):
                 written.add(node.number)

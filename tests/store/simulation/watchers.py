@@ -9,7 +9,7 @@ import msgspec
 from actors import Ref, Tell
 from orchestrator.store.protocol import Changes, Event, Refusal, Watch, WatchEnded
 from orchestrator.store.reading import Unreadable, check_revision
-from tests.store.simulation.node import Node
+from tests.store.simulation.node import SimulatedMember
 from tests.store.simulation.world import World
 
 _decode = msgspec.msgpack.Decoder(list[Event]).decode
@@ -31,7 +31,7 @@ class Stretch:
 class Watcher:
     """A subscriber. After a lost watch it resumes at any member from the last complete revision."""
 
-    def __init__(self, world: World, number: int, nodes: dict[int, Node]) -> None:
+    def __init__(self, world: World, number: int, nodes: dict[int, SimulatedMember]) -> None:
         self.path = f"watcher/{number}"
         self.prefix = world.random.choice(["", "a/", "b/"])
         self.stretches: list[Stretch] = []
@@ -39,7 +39,7 @@ class Watcher:
         self._draw = world.random
         self._nodes = nodes
         self._stretch: Stretch | None = None
-        self._node: Node | None = None
+        self._node: SimulatedMember | None = None
         self._life = 0
         self._number = 0
         self._full = world.apart.choice([0.0, 0.0, 0.0, 0.3])
@@ -98,6 +98,6 @@ class Watcher:
             self._world.after(1.0 + self._draw.random() * 50, self._credit, node, life, message.watch)
         return True
 
-    def _credit(self, node: Node, life: int, number: int) -> None:
+    def _credit(self, node: SimulatedMember, life: int, number: int) -> None:
         if node.life == life and node.up:
             node.watches.credit(number, 1, node.member.replica.machine.revision)

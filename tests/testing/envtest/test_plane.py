@@ -6,12 +6,12 @@ import asyncio
 
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.testing.envtest.plane import REMOVAL_SECONDS, Plane
-from tests.apiserver.desk import Desk, body_of, pod
+from tests.apiserver.harness import ApiServerHarness, body_of, pod
 
 
 async def test_operators_have_time_to_see_that_a_pod_is_deleted() -> None:
     async with Plane(None, MemoryLog()) as plane:
-        api = Desk(plane.system, plane.api)
+        api = ApiServerHarness(plane.system, plane.api)
         await api.create("serviceaccounts", {"metadata": {"name": "default"}})  # no controller creates it
         assert (await api.create("pods", pod("p"))).code == 201
         clock = asyncio.get_running_loop().time

@@ -9,7 +9,6 @@ import socket
 import ssl
 import subprocess
 import sys
-import time
 import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
@@ -19,6 +18,7 @@ from urllib.error import URLError
 import pytest
 
 from orchestrator.apiserver import certs
+from tests.polling import block_until
 
 pytestmark = pytest.mark.slow
 NOW = datetime.datetime.now(datetime.UTC)
@@ -85,7 +85,7 @@ class Environment:
 
     def start_etcd(self) -> subprocess.Popen[str]:
         command = self.start("etcd", f"--listen-client-urls={self.etcd_url}", f"--data-dir={self.folder}")
-        assert self.eventually(f"{self.etcd_url}/health") == {"health": "true"}
+        assert self.get_when_reachable(f"{self.etcd_url}/health") == {"health": "true"}
         return command
 
     def start_server(self, *more: str) -> subprocess.Popen[str]:
@@ -100,13 +100,10 @@ class Environment:
         self.started.append(subprocess.Popen(words, cwd=self.folder, stderr=subprocess.PIPE, text=True))
         return self.started[-1]
 
-    def eventually(self, url: str) -> Any:
-        for _ in range(600):
-            try:
-                return self.get(url)
-            except URLError:
-                time.sleep(0.05)
-        raise TimeoutError(url)
+    def get_when_reachable(self, url: str) -> Any:
+        """The response, which may be empty, as soon as the server accepts the request."""
+        (response,) = block_until(lambda: [self.get(url)], timeout_seconds=30, description=url, retry_on=URLError)
+        return response
 
     def get(self, url: str) -> Any:
         with urllib.request.urlopen(url, context=self.context if url.startswith("https") else None) as answer:
@@ -116,7 +113,7 @@ class Environment:
     def ask(self, path: str, body: Any = None) -> Any:
         url = f"https://127.0.0.1:{self.port}{path}"
         if body is None:
-            return self.eventually(url)
+            return self.get_when_reachable(url)
         head = {"Content-Type": "application/json"}
         request = urllib.request.Request(url, json.dumps(body).encode(), head)
         with urllib.request.urlopen(request, context=self.context) as answer:

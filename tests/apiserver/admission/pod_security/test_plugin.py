@@ -9,19 +9,19 @@ import pytest
 from orchestrator.apiserver.admission.pod_security.policy import Level, Policy, Settings, Standard
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import PatchType, Verb
-from tests.apiserver.desk import Desk, body_of, desk, pod, request
+from tests.apiserver.harness import ApiServerHarness, body_of, pod, request, start_api_server
 
 PRIVILEGED = [{"name": "c", "image": "nginx", "securityContext": {"privileged": True}}]
 DETAIL = 'privileged (container "c" must not set securityContext.privileged=true)'
 
 
-async def label(api: Desk, namespace: str = "default", **labels: str) -> Any:
+async def label(api: ApiServerHarness, namespace: str = "default", **labels: str) -> Any:
     texts = {f"pod-security.kubernetes.io/{key.replace('_', '-')}": value for key, value in labels.items()}
     return await api.patch("namespaces", namespace, {"metadata": {"labels": texts}})
 
 
 async def test_a_namespace_refuses_pods_that_violate_what_it_enforces() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await label(api, enforce="baseline")
         answer = await api.create("pods", pod("strong", containers=PRIVILEGED))
         message = f'pods "strong" is forbidden: violates PodSecurity "baseline:latest": {DETAIL}'
@@ -30,7 +30,7 @@ async def test_a_namespace_refuses_pods_that_violate_what_it_enforces() -> None:
 
 
 async def test_a_namespace_warns_of_pods_that_it_takes() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await label(api, enforce="privileged", warn="baseline", warn_version="v1.30")
         answer = await api.create("pods", pod("strong", containers=PRIVILEGED))
         assert (answer.code, answer.warnings) == (201, (f'would violate PodSecurity "baseline:v1.30": {DETAIL}',))
@@ -40,7 +40,7 @@ async def test_a_namespace_warns_of_pods_that_it_takes() -> None:
 async def test_a_workload_is_taken_with_a_warning(template: dict[str, Any]) -> None:
     """An enforced standard also causes warnings for workloads, so that the author of a Deployment learns why it will
     have no pods."""
-    async with desk() as api:
+    async with start_api_server() as api:
         await label(api, enforce="baseline")
         spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template}
         answer = await api.create("deployments", {"metadata": {"name": "d"}, "spec": spec})
@@ -48,7 +48,7 @@ async def test_a_workload_is_taken_with_a_warning(template: dict[str, Any]) -> N
 
 
 async def test_an_update_is_checked_if_it_changes_an_image() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("pods", pod("strong", containers=PRIVILEGED))
         await label(api, enforce="baseline")
         assert (await api.patch("pods", "strong", {"metadata": {"labels": {"a": "b"}}})).code == 200
@@ -57,7 +57,7 @@ async def test_an_update_is_checked_if_it_changes_an_image() -> None:
 
 
 async def test_an_ephemeral_container_is_checked() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await api.create("pods", pod("p"))
         await label(api, enforce="baseline")
         more = {"spec": {"ephemeralContainers": [{"name": "e", "image": "i", "securityContext": {"privileged": True}}]}}
@@ -73,14 +73,14 @@ async def test_an_ephemeral_container_is_checked() -> None:
     ],
 )
 async def test_a_label_with_an_unknown_value_is_refused(labels: dict[str, str], why: str) -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         answer = await label(api, **labels)
         head = 'Namespace "default" is invalid: metadata.labels[pod-security.kubernetes.io/'
         assert (answer.code, body_of(answer)["message"]) == (422, head + why)
 
 
 async def test_a_namespace_names_the_pods_that_its_new_label_would_refuse() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         for name in ("a", "b"):
             await api.create("pods", pod(name, containers=PRIVILEGED))
         answer = await label(api, enforce="baseline")
@@ -95,7 +95,7 @@ async def test_exempt_users_classes_and_namespaces_are_not_checked() -> None:
     settings = Settings(
         Policy(enforce=Standard(Level.BASELINE)), frozenset(("admin",)), frozenset(), frozenset(("kube-system",))
     )
-    async with desk(ServerConfig(pod_security=settings, authorize=False)) as api:
+    async with start_api_server(ServerConfig(pod_security=settings, authorize=False)) as api:
         strong = pod("strong", containers=PRIVILEGED)
         assert (await api.create("pods", strong)).code == 201
         assert (await api.as_("jane").create("pods", pod("other", containers=PRIVILEGED))).code == 403
@@ -107,7 +107,7 @@ async def test_exempt_users_classes_and_namespaces_are_not_checked() -> None:
 
 
 async def test_pods_that_are_made_of_one_template_all_get_the_warning() -> None:
-    async with desk() as api:
+    async with start_api_server() as api:
         await label(api, warn="baseline")
         many = [request(Verb.CREATE, "pods", body=pod(containers=PRIVILEGED)) for _ in range(3)]
         assert [len(answer.warnings) for answer in await api.batch(*many)] == [1, 1, 1]

@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 from tests.apiserver.admission.policies.making import RULE, message, mutate, register
-from tests.apiserver.desk import Desk, body_of, config_map, desk, pod
+from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, start_api_server
 
 
 @pytest.fixture
-async def api() -> AsyncIterator[Desk]:
-    async with desk() as made:
+async def api() -> AsyncIterator[ApiServerHarness]:
+    async with start_api_server() as made:
         yield made
 
 
@@ -27,13 +27,13 @@ async def api() -> AsyncIterator[Desk]:
         ("[JSONPatch{op: 'test', path: '/data/x', value: '2'}, JSONPatch{op: 'remove', path: '/data/x'}]", {"x": "1"}),
     ],
 )
-async def test_mutations(api: Desk, expression: str, data: dict[str, str]) -> None:
+async def test_mutations(api: ApiServerHarness, expression: str, data: dict[str, str]) -> None:
     await mutate(api, expression)
     made = await api.create("configmaps", config_map("a", x="1"))
     assert body_of(made).get("data") == data, message(made)
 
 
-async def test_a_deployment_gets_an_annotation(api: Desk) -> None:
+async def test_a_deployment_gets_an_annotation(api: ApiServerHarness) -> None:
     rule = RULE | {"apiGroups": ["apps"], "resources": ["deployments"]}
     text = """
         Object{
@@ -50,7 +50,7 @@ async def test_a_deployment_gets_an_annotation(api: Desk) -> None:
     assert made["metadata"]["annotations"] == {"mutated-by": "admission-policy"}
 
 
-async def test_new_containers_get_defaults_and_pass_the_built_in_plugins(api: Desk) -> None:
+async def test_new_containers_get_defaults_and_pass_the_built_in_plugins(api: ApiServerHarness) -> None:
     container = 'Object.spec.initContainers{name: "proxy", image: "envoy", restartPolicy: "Always"}'
     text = f"Object{{spec: Object.spec{{initContainers: [{container}]}}}}"
     await mutate(api, text, matchConstraints={"resourceRules": [RULE | {"resources": ["pods"]}]})
@@ -59,7 +59,7 @@ async def test_new_containers_get_defaults_and_pass_the_built_in_plugins(api: De
     assert [each["mountPath"] for each in proxy["volumeMounts"]] == ["/var/run/secrets/kubernetes.io/serviceaccount"]
 
 
-async def test_policies_run_by_name_and_again_if_needed(api: Desk) -> None:
+async def test_policies_run_by_name_and_again_if_needed(api: ApiServerHarness) -> None:
     def append(name: str) -> str:
         return f"Object{{data: {{'x': object.data.x + '{name}'}}}}"
 
@@ -80,7 +80,7 @@ async def test_policies_run_by_name_and_again_if_needed(api: Desk) -> None:
         ("[JSONPatch{op: 'remove', path: '/data/nothing'}]", "JSON Patch: "),
     ],
 )
-async def test_a_mutation_that_does_not_fit(api: Desk, expression: str, why: str) -> None:
+async def test_a_mutation_that_does_not_fit(api: ApiServerHarness, expression: str, why: str) -> None:
     await mutate(api, expression)
     refused = await api.create("configmaps", config_map("a", x="1"))
     assert refused.code == 403
@@ -89,7 +89,7 @@ async def test_a_mutation_that_does_not_fit(api: Desk, expression: str, why: str
     assert (await api.create("configmaps", config_map("a", x="1"))).code == 201
 
 
-async def test_atomic_lists_are_not_replaced(api: Desk) -> None:
+async def test_atomic_lists_are_not_replaced(api: ApiServerHarness) -> None:
     rules = [RULE | {"resources": ["pods"]}]
     text = "Object{spec: Object.spec{containers: [Object.spec.containers{name: 'c', command: ['sh']}]}}"
     await mutate(api, text, matchConstraints={"resourceRules": rules})
@@ -98,7 +98,7 @@ async def test_atomic_lists_are_not_replaced(api: Desk) -> None:
     )
 
 
-async def test_validating_policies_see_what_mutating_ones_made(api: Desk) -> None:
+async def test_validating_policies_see_what_mutating_ones_made(api: ApiServerHarness) -> None:
     await mutate(api, "Object{data: {'x': '2'}}")
     checks: dict[str, Any] = {"validations": [{"expression": "object.data.x == '2'"}]}
     await register(api, "Validating", "v", checks)

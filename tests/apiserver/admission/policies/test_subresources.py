@@ -9,12 +9,12 @@ import pytest
 
 from orchestrator.client.protocol import Verb
 from tests.apiserver.admission.policies.making import RULE, message, mutate, validate
-from tests.apiserver.desk import Desk, body_of, desk, pod, request
+from tests.apiserver.harness import ApiServerHarness, body_of, pod, request, start_api_server
 
 
 @pytest.fixture
-async def api() -> AsyncIterator[Desk]:
-    async with desk() as made:
+async def api() -> AsyncIterator[ApiServerHarness]:
+    async with start_api_server() as made:
         await made.create("pods", pod("p"))
         yield made
 
@@ -24,13 +24,13 @@ def rule(resource: str, operation: str, group: str = "") -> dict[str, Any]:
     return {"matchConstraints": {"resourceRules": [found]}}
 
 
-async def deploy(api: Desk) -> None:
+async def deploy(api: ApiServerHarness) -> None:
     template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "nginx"}]}}
     spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template}
     assert (await api.create("deployments", {"metadata": {"name": "d"}, "spec": spec})).code == 201
 
 
-async def test_a_scale(api: Desk) -> None:
+async def test_a_scale(api: ApiServerHarness) -> None:
     await deploy(api)
     await validate(api, "object.kind == 'Scale' && object.spec.replicas < 5", **rule("deployments/scale", "*", "apps"))
     assert (await api.patch("deployments", "d", {"spec": {"replicas": 4}}, subresource="scale")).code == 200
@@ -38,7 +38,7 @@ async def test_a_scale(api: Desk) -> None:
     assert (await api.patch("deployments", "d", {"spec": {"replicas": 5}})).code == 200
 
 
-async def test_a_scale_is_mutated(api: Desk) -> None:
+async def test_a_scale_is_mutated(api: ApiServerHarness) -> None:
     await deploy(api)
     await mutate(api, "Object{spec: Object.spec{replicas: 3}}", **rule("deployments/scale", "UPDATE", "apps"))
     made = await api.patch("deployments", "d", {"spec": {"replicas": 4}}, subresource="scale")
@@ -46,13 +46,13 @@ async def test_a_scale_is_mutated(api: Desk) -> None:
     assert (await api.get("deployments", "d"))["spec"]["replicas"] == 3
 
 
-async def test_a_status(api: Desk) -> None:
+async def test_a_status(api: ApiServerHarness) -> None:
     await validate(api, "object.status.phase != 'Running'", **rule("pods/status", "UPDATE"))
     assert (await api.patch("pods", "p", {"status": {"phase": "Running"}}, subresource="status")).code == 422
     assert (await api.patch("pods", "p", {"status": {"phase": "Failed"}}, subresource="status")).code == 200
 
 
-async def test_a_binding(api: Desk) -> None:
+async def test_a_binding(api: ApiServerHarness) -> None:
     await validate(api, "object.target.name == 'n' && oldObject == null", **rule("pods/binding", "CREATE"))
     for node, code in (("m", 422), ("n", 201)):
         body = {"metadata": {"name": "p"}, "target": {"name": node}}
@@ -60,7 +60,7 @@ async def test_a_binding(api: Desk) -> None:
         assert bound.code == code, message(bound)
 
 
-async def test_an_eviction(api: Desk) -> None:
+async def test_an_eviction(api: ApiServerHarness) -> None:
     await validate(api, "false", **rule("pods/eviction", "CREATE"))
     asked = request(Verb.CREATE, "pods", "p", subresource="eviction", body={"metadata": {"name": "p"}})
     assert (await api.ask(asked)).code == 422

@@ -16,18 +16,18 @@ from orchestrator.client.protocol import Options
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.store import Store
 from tests.apiserver.admission.policies.making import RULE, message, register, validate
-from tests.apiserver.desk import Desk, body_of, config_map, desk, pod
+from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, start_api_server
 
 DENIED = "ValidatingAdmissionPolicy 'p' with binding 'p-binding' denied request:"
 
 
 @pytest.fixture
-async def api() -> AsyncIterator[Desk]:
-    async with desk() as made:
+async def api() -> AsyncIterator[ApiServerHarness]:
+    async with start_api_server() as made:
         yield made
 
 
-async def test_a_refusal_is_in_the_words_of_kubernetes(api: Desk) -> None:
+async def test_a_refusal_is_in_the_words_of_kubernetes(api: ApiServerHarness) -> None:
     await validate(api, "object.metadata.name != 'forbidden'")
     refused = await api.create("configmaps", config_map("forbidden"), options=Options(dry_run=True))
     why = f"{DENIED} failed expression: object.metadata.name != 'forbidden'"
@@ -44,7 +44,7 @@ async def test_a_refusal_is_in_the_words_of_kubernetes(api: Desk) -> None:
     assert (await api.create("configmaps", config_map("allowed"))).code == 201
 
 
-async def test_a_policy_refuses_a_create_before_its_resource_version_does(api: Desk) -> None:
+async def test_a_policy_refuses_a_create_before_its_resource_version_does(api: ApiServerHarness) -> None:
     await validate(api, "object.metadata.name != 'forbidden'")
     for name, code, said in (("forbidden", 422, DENIED), ("allowed", 400, "resourceVersion should not be set")):
         refused = await api.create("configmaps", {"metadata": {"name": name, "resourceVersion": "7"}})
@@ -61,7 +61,9 @@ async def test_a_policy_refuses_a_create_before_its_resource_version_does(api: D
         ({"messageExpression": "'two\\nlines'"}, 422, "failed expression: false"),
     ],
 )
-async def test_the_message_and_the_reason(api: Desk, validation: dict[str, Any], code: int, said: str) -> None:
+async def test_the_message_and_the_reason(
+    api: ApiServerHarness, validation: dict[str, Any], code: int, said: str
+) -> None:
     await register(api, "Validating", "p", {"validations": [{"expression": "false", **validation}]})
     refused = await api.create("configmaps", config_map("a"))
     assert (refused.code, message(refused)) == (code, f'configmaps "a" is forbidden: {DENIED} {said}')
@@ -81,7 +83,7 @@ async def test_the_message_and_the_reason(api: Desk, validation: dict[str, Any],
         "quantity(object.data.x).isLessThan(quantity('1k'))",
     ],
 )
-async def test_expressions_see(api: Desk, expression: str) -> None:
+async def test_expressions_see(api: ApiServerHarness, expression: str) -> None:
     variables = [
         {"name": "single", "expression": "object.data.x"},
         {"name": "unused", "expression": "object.data.nothing"},
@@ -92,7 +94,7 @@ async def test_expressions_see(api: Desk, expression: str) -> None:
     assert made.code == 201, message(made)
 
 
-async def test_updates_and_deletes_see_the_old_object(api: Desk) -> None:
+async def test_updates_and_deletes_see_the_old_object(api: ApiServerHarness) -> None:
     rules = [RULE | {"operations": ["UPDATE", "DELETE"]}]
     await validate(api, "object != null && oldObject.data.x == '1'", matchConstraints={"resourceRules": rules})
     await api.create("configmaps", config_map("a", x="1"))
@@ -119,7 +121,7 @@ async def test_updates_and_deletes_see_the_old_object(api: Desk) -> None:
     ],
 )
 async def test_constraints_of_the_policy_and_of_the_binding(
-    api: Desk, policy: dict[str, Any], binding: dict[str, Any], code: int
+    api: ApiServerHarness, policy: dict[str, Any], binding: dict[str, Any], code: int
 ) -> None:
     constraints = {"resourceRules": [RULE], **policy}
     await validate(api, "false", matchConstraints=constraints, binding={"matchResources": binding})
@@ -135,13 +137,13 @@ async def test_constraints_of_the_policy_and_of_the_binding(
         ("object.nothing == 1", "Ignore", 201),
     ],
 )
-async def test_match_conditions(api: Desk, condition: str, failure: str, code: int) -> None:
+async def test_match_conditions(api: ApiServerHarness, condition: str, failure: str, code: int) -> None:
     conditions = [{"name": "c", "expression": condition}]
     await validate(api, "false", matchConditions=conditions, failurePolicy=failure)
     assert (await api.create("configmaps", config_map("a"))).code == code
 
 
-async def test_an_expression_that_fails_denies_unless_failures_are_ignored(api: Desk) -> None:
+async def test_an_expression_that_fails_denies_unless_failures_are_ignored(api: ApiServerHarness) -> None:
     await validate(api, "object.data.nothing == 'x'")
     refused = await api.create("configmaps", config_map("a", x="1"))
     why = "expression 'object.data.nothing == 'x'' resulted in error: no such key: nothing"
@@ -150,14 +152,14 @@ async def test_an_expression_that_fails_denies_unless_failures_are_ignored(api: 
     assert (await api.create("configmaps", config_map("a", x="1"))).code == 201
 
 
-async def test_a_binding_may_warn(api: Desk) -> None:
+async def test_a_binding_may_warn(api: ApiServerHarness) -> None:
     await validate(api, "false", binding={"validationActions": ["Warn", "Audit"]})
     made = await api.create("configmaps", config_map("a"))
     warning = "Validation failed for ValidatingAdmissionPolicy 'p' with binding 'p-binding': failed expression: false"
     assert (made.code, made.warnings) == (201, (warning,))
 
 
-async def test_parameters_by_name_and_by_selector(api: Desk) -> None:
+async def test_parameters_by_name_and_by_selector(api: ApiServerHarness) -> None:
     rules = [RULE | {"resources": ["pods"]}]
     kind = {"apiVersion": "v1", "kind": "ConfigMap"}
     await api.create("configmaps", config_map("limits", image="nginx"))
@@ -186,7 +188,7 @@ async def test_parameters_by_name_and_by_selector(api: Desk) -> None:
     assert (await api.create("pods", pod("c"))).code == 422
 
 
-async def test_an_unknown_kind_of_parameters_denies(api: Desk) -> None:
+async def test_an_unknown_kind_of_parameters_denies(api: ApiServerHarness) -> None:
     kind = {"apiVersion": "example.com/v1", "kind": "Limit"}
     await validate(api, "true", paramKind=kind, binding={"paramRef": {"name": "x", "parameterNotFoundAction": "Deny"}})
     refused = await api.create("configmaps", config_map("a"))
@@ -196,7 +198,7 @@ async def test_an_unknown_kind_of_parameters_denies(api: Desk) -> None:
     )
 
 
-async def test_policies_do_not_cover_policies(api: Desk) -> None:
+async def test_policies_do_not_cover_policies(api: ApiServerHarness) -> None:
     rule = {"apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"], "operations": ["*"]}
     await validate(api, "false", matchConstraints={"resourceRules": [rule]})
     assert (await api.create("configmaps", config_map("a"))).code == 422
@@ -204,7 +206,7 @@ async def test_policies_do_not_cover_policies(api: Desk) -> None:
     assert (await api.create("configmaps", config_map("a"))).code == 201
 
 
-async def test_equal_writes_of_others_are_evaluated_too(api: Desk) -> None:
+async def test_equal_writes_of_others_are_evaluated_too(api: ApiServerHarness) -> None:
     constraints = {"resourceRules": [RULE | {"resources": ["pods"]}]}
     await validate(api, "request.userInfo.username != 'bob'", matchConstraints=constraints)
     assert [(await api.create("pods", pod())).code for _ in range(3)] == [201, 201, 201]
@@ -217,7 +219,7 @@ async def test_the_audit_record() -> None:
         store = await system.spawn(Store, MemoryLog(), name="store")
         auditors = [lambda write, response: seen.append(write.annotations)]
         server = await system.spawn(partial(ApiServer, store, ServerConfig(), auditors=auditors), name="api")
-        api = Desk(system, server)
+        api = ApiServerHarness(system, server)
         annotations = [
             {"key": "size", "valueExpression": "string(size(object.data))"},
             {"key": "none", "valueExpression": "null"},
@@ -244,7 +246,7 @@ async def test_parameters_of_a_custom_kind_survive_a_restart() -> None:
     async with System(seed=1) as system:
         store = await system.spawn(Store, MemoryLog(), name="store")
         server = await system.spawn(partial(ApiServer, store, ServerConfig()), name="api")
-        api = Desk(system, server)
+        api = ApiServerHarness(system, server)
         kind = {"apiVersion": "example.com/v1", "kind": "Limit"}
         reference = {"name": "strict", "parameterNotFoundAction": "Deny"}
         text = "size(object.data) <= params.max"
@@ -259,13 +261,13 @@ async def test_parameters_of_a_custom_kind_survive_a_restart() -> None:
         assert (await api.create("configmaps", config_map("a", x="1", y="2"))).code == 422
         await system.stop_actor(server)
         server = await system.spawn(partial(ApiServer, store, ServerConfig()), name="api-2")
-        api = Desk(system, server)
+        api = ApiServerHarness(system, server)
         assert (await api.create("configmaps", config_map("a", x="1", y="2"))).code == 422
         assert (await api.create("configmaps", config_map("a", x="1"))).code == 201
         await system.stop_actor(server)
 
 
-async def define(api: Desk) -> None:
+async def define(api: ApiServerHarness) -> None:
     """Let the server serve the kind ``Limit``."""
     schema = {"type": "object", "properties": {"max": {"type": "integer"}}}
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}

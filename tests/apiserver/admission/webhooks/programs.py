@@ -20,7 +20,7 @@ from cryptography.x509.oid import ExtensionOID
 
 from orchestrator.apiserver.certs import Pair, load_key, make_ca, make_serving
 from orchestrator.client.protocol import Response
-from tests.apiserver.desk import Desk
+from tests.apiserver.harness import ApiServerHarness
 
 Object = dict[str, Any]
 Answer = Callable[[Object], Object | Awaitable[Object]]
@@ -110,7 +110,7 @@ def webhook(name: str, config: Object, **more: Any) -> Object:
     }
 
 
-async def configure(api: Desk, kind: str, name: str, *webhooks: Object) -> Response:
+async def configure(api: ApiServerHarness, kind: str, name: str, *webhooks: Object) -> Response:
     """``kind``: Mutating or Validating."""
     body = {"metadata": {"name": name}, "webhooks": list(webhooks)}
     response = await api.create(f"{kind.lower()}webhookconfigurations", body)

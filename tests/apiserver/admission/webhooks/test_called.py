@@ -23,15 +23,15 @@ from orchestrator.client.protocol import Options, PatchType, Request, Response, 
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.store import Store
 from tests.apiserver.admission.webhooks.programs import Program, configure, patch, program, rule, self_issued, webhook
-from tests.apiserver.desk import ADMIN, Desk, body_of, config_map, desk, encode, pod, request
+from tests.apiserver.harness import ADMIN, ApiServerHarness, body_of, config_map, encode, pod, request, start_api_server
 
 pytestmark = pytest.mark.real_loop
 TEXT = {"type": "string"}
 
 
 @pytest.fixture
-async def api() -> AsyncIterator[Desk]:
-    async with desk() as made:
+async def api() -> AsyncIterator[ApiServerHarness]:
+    async with start_api_server() as made:
         yield made
 
 
@@ -50,7 +50,7 @@ def unused_port() -> int:
         return int(probe.getsockname()[1])
 
 
-async def test_a_webhook_that_nobody_serves_makes_the_request_fail(api: Desk) -> None:
+async def test_a_webhook_that_nobody_serves_makes_the_request_fail(api: ApiServerHarness) -> None:
     port = unused_port()
     await configure(api, "Validating", "guard", webhook("guard", {"url": f"https://127.0.0.1:{port}/check"}))
     refused = await api.create("configmaps", config_map("a"), options=Options(dry_run=True))
@@ -63,7 +63,7 @@ async def test_a_webhook_that_nobody_serves_makes_the_request_fail(api: Desk) ->
     assert (await api.create("configmaps", config_map("a"))).code == 201
 
 
-async def test_a_failure_can_be_ignored(api: Desk) -> None:
+async def test_a_failure_can_be_ignored(api: ApiServerHarness) -> None:
     config = {"url": f"https://127.0.0.1:{unused_port()}"}
     for kind in ("Mutating", "Validating"):
         await configure(api, kind, "guard", webhook("guard", config, failurePolicy="Ignore"))
@@ -71,7 +71,7 @@ async def test_a_failure_can_be_ignored(api: Desk) -> None:
 
 
 @pytest.mark.parametrize("kind", ["Mutating", "Validating"])
-async def test_every_verb_can_be_denied(api: Desk, served: Program, kind: str) -> None:
+async def test_every_verb_can_be_denied(api: ApiServerHarness, served: Program, kind: str) -> None:
     await api.create("configmaps", config_map("a"))
     await api.create("pods", pod("p"))
     served.answers["no"] = lambda asked: {
@@ -112,7 +112,7 @@ async def test_every_verb_can_be_denied(api: Desk, served: Program, kind: str) -
     assert (await api.delete(f"{kind.lower()}webhookconfigurations", "no")).code == 200, "these are exempt"
 
 
-async def test_the_review_describes_the_request(api: Desk, served: Program) -> None:
+async def test_the_review_describes_the_request(api: ApiServerHarness, served: Program) -> None:
     await configure(api, "Validating", "see", webhook("see", served.config("see")))
     await api.create("configmaps", config_map("a", x="1"), options=Options(field_manager="me"))
     await api.patch("configmaps", "a", {"data": {"x": "2"}})
@@ -138,7 +138,7 @@ async def test_the_review_describes_the_request(api: Desk, served: Program) -> N
     assert delete["options"]["gracePeriodSeconds"] == 0
 
 
-async def test_mutating_webhooks_run_one_after_the_other_by_name(api: Desk, served: Program) -> None:
+async def test_mutating_webhooks_run_one_after_the_other_by_name(api: ApiServerHarness, served: Program) -> None:
     def append(name: str) -> Any:
         def answer(asked: dict[str, Any]) -> dict[str, Any]:
             before = asked["object"]["data"]["x"]
@@ -153,7 +153,7 @@ async def test_mutating_webhooks_run_one_after_the_other_by_name(api: Desk, serv
     assert made["data"] == {"x": "-abc"}
 
 
-async def test_defaults_are_applied_to_what_a_webhook_added(api: Desk, served: Program) -> None:
+async def test_defaults_are_applied_to_what_a_webhook_added(api: ApiServerHarness, served: Program) -> None:
     sidecar = {"name": "sidecar", "image": "i", "unknown": 1}
     served.answers["add"] = lambda _: patch(
         {"op": "add", "path": "/spec/initContainers", "value": [sidecar]},
@@ -170,7 +170,7 @@ async def test_defaults_are_applied_to_what_a_webhook_added(api: Desk, served: P
 
 @pytest.mark.parametrize(("policy", "calls"), [("Never", 1), ("IfNeeded", 2)])
 async def test_a_webhook_is_called_again_if_a_later_one_changed_the_object(
-    api: Desk, served: Program, policy: str, calls: int
+    api: ApiServerHarness, served: Program, policy: str, calls: int
 ) -> None:
     served.answers["later"] = lambda _: patch({"op": "add", "path": "/data/later", "value": "1"})
     first = webhook("first", served.config("first"), reinvocationPolicy=policy)
@@ -180,7 +180,7 @@ async def test_a_webhook_is_called_again_if_a_later_one_changed_the_object(
     assert served.asked["first"][-1]["object"]["data"].get("later") == (None if calls == 1 else "1")
 
 
-async def test_selectors_and_conditions_decide_who_is_called(api: Desk, served: Program) -> None:
+async def test_selectors_and_conditions_decide_who_is_called(api: ApiServerHarness, served: Program) -> None:
     await api.ask(request(Verb.CREATE, "namespaces", body={"metadata": {"name": "other", "labels": {"a": "b"}}}))
     hooks = {
         "namespace": {"namespaceSelector": {"matchLabels": {"a": "b"}}},
@@ -203,7 +203,7 @@ async def test_selectors_and_conditions_decide_who_is_called(api: Desk, served: 
 
 
 async def test_a_condition_that_fails_refuses_the_request_unless_failures_are_ignored(
-    api: Desk, served: Program
+    api: ApiServerHarness, served: Program
 ) -> None:
     conditions = [{"name": "x", "expression": "object.data.x == '1'"}]
     hook = webhook("if", served.config("if"), matchConditions=conditions)
@@ -218,7 +218,9 @@ async def test_a_condition_that_fails_refuses_the_request_unless_failures_are_ig
     assert not served.asked
 
 
-async def test_a_write_that_no_webhook_selects_keeps_its_place_in_the_queue(api: Desk, served: Program) -> None:
+async def test_a_write_that_no_webhook_selects_keeps_its_place_in_the_queue(
+    api: ApiServerHarness, served: Program
+) -> None:
     """While the first write waits for its webhook, a second write of the same object is completed."""
     arrived, release = asyncio.Event(), asyncio.Event()
 
@@ -240,7 +242,7 @@ async def test_a_write_that_no_webhook_selects_keeps_its_place_in_the_queue(api:
     assert (await api.get("configmaps", "a"))["data"] == {"x": "1"}
 
 
-async def test_all_validating_webhooks_are_asked_at_the_same_time(api: Desk, served: Program) -> None:
+async def test_all_validating_webhooks_are_asked_at_the_same_time(api: ApiServerHarness, served: Program) -> None:
     both = asyncio.Barrier(2)
 
     async def meet(asked: dict[str, Any]) -> dict[str, Any]:
@@ -254,7 +256,7 @@ async def test_all_validating_webhooks_are_asked_at_the_same_time(api: Desk, ser
 
 
 @pytest.mark.slow
-async def test_a_webhook_that_takes_too_long_has_failed(api: Desk, served: Program) -> None:
+async def test_a_webhook_that_takes_too_long_has_failed(api: ApiServerHarness, served: Program) -> None:
     release = asyncio.Event()
 
     async def wait(asked: dict[str, Any]) -> dict[str, Any]:
@@ -269,7 +271,7 @@ async def test_a_webhook_that_takes_too_long_has_failed(api: Desk, served: Progr
     await asyncio.sleep(0.01)
 
 
-async def test_connections_are_kept_open(api: Desk, served: Program) -> None:
+async def test_connections_are_kept_open(api: ApiServerHarness, served: Program) -> None:
     await configure(api, "Mutating", "see", webhook("see", served.config("see")))
     await configure(api, "Validating", "see", webhook("see", served.config("see")))
     for name in "abc":
@@ -277,7 +279,9 @@ async def test_connections_are_kept_open(api: Desk, served: Program) -> None:
     assert (len(served.asked["see"]), len(served.connections)) == (6, 1)
 
 
-async def test_a_certificate_of_another_authority_is_refused(api: Desk, served: Program, tmp_path: Path) -> None:
+async def test_a_certificate_of_another_authority_is_refused(
+    api: ApiServerHarness, served: Program, tmp_path: Path
+) -> None:
     async with program(tmp_path / "other") as other:
         config = served.config("see") | {"caBundle": other.config("")["caBundle"]}
     await configure(api, "Validating", "see", webhook("see", config))
@@ -285,7 +289,7 @@ async def test_a_certificate_of_another_authority_is_refused(api: Desk, served: 
     assert refused.endswith("tls: failed to verify certificate: x509: certificate signed by unknown authority")
 
 
-async def test_a_certificate_may_bear_the_name_of_its_authority(api: Desk, tmp_path: Path) -> None:
+async def test_a_certificate_may_bear_the_name_of_its_authority(api: ApiServerHarness, tmp_path: Path) -> None:
     async with program(tmp_path, change=self_issued) as served:
         await configure(api, "Validating", "see", webhook("see", served.config("see")))
         assert (await api.create("configmaps", config_map("a"))).code == 201
@@ -293,7 +297,7 @@ async def test_a_certificate_may_bear_the_name_of_its_authority(api: Desk, tmp_p
 
 
 @pytest.mark.parametrize("hosts", [("127.0.0.1",), ("localhost",)])
-async def test_the_name_of_an_authority_is_no_proof(api: Desk, tmp_path: Path, hosts: tuple[str]) -> None:
+async def test_the_name_of_an_authority_is_no_proof(api: ApiServerHarness, tmp_path: Path, hosts: tuple[str]) -> None:
     """The first certificate was signed by another authority of the same name, the second is valid for another host."""
     stranger = make_ca(datetime.datetime.now(datetime.UTC))
 
@@ -307,7 +311,7 @@ async def test_the_name_of_an_authority_is_no_proof(api: Desk, tmp_path: Path, h
         assert not served.asked
 
 
-async def test_a_service_is_reached_through_a_ready_endpoint(api: Desk, tmp_path: Path) -> None:
+async def test_a_service_is_reached_through_a_ready_endpoint(api: ApiServerHarness, tmp_path: Path) -> None:
     async with program(tmp_path, "hook.default.svc") as served:
         config = served.config("") | {"service": {"name": "hook", "namespace": "default", "path": "/see"}}
         del config["url"]
@@ -331,7 +335,7 @@ async def test_a_service_is_reached_through_a_ready_endpoint(api: Desk, tmp_path
         assert len(served.asked["see"]) == 1
 
 
-async def test_a_scale_is_what_webhooks_of_scale_see(api: Desk, served: Program) -> None:
+async def test_a_scale_is_what_webhooks_of_scale_see(api: ApiServerHarness, served: Program) -> None:
     template = {"metadata": {"labels": {"a": "b"}}, "spec": pod()["spec"]}
     spec = {"replicas": 1, "selector": {"matchLabels": {"a": "b"}}, "template": template}
     await api.create("deployments", {"metadata": {"name": "d"}, "spec": spec})
@@ -348,7 +352,7 @@ async def test_a_scale_is_what_webhooks_of_scale_see(api: Desk, served: Program)
         assert (asked["oldObject"]["spec"], asked["object"]["spec"]) == ({"replicas": 1}, {"replicas": replicas})
 
 
-async def test_webhooks_see_the_version_that_their_rules_name(api: Desk, served: Program) -> None:
+async def test_webhooks_see_the_version_that_their_rules_name(api: ApiServerHarness, served: Program) -> None:
     """An event of ``events.k8s.io`` is the same object as one of the core group."""
     for policy in ("Equivalent", "Exact"):
         hook = webhook(policy.lower(), served.config(policy), matchPolicy=policy, rules=[rule("events")])
@@ -376,7 +380,9 @@ async def test_webhooks_see_the_version_that_their_rules_name(api: Desk, served:
 async def test_attaching_to_a_pod_can_be_denied(served: Program) -> None:
     async with System(seed=1) as system:
         store = await system.spawn(Store, MemoryLog(), name="store")
-        api = Desk(system, await system.spawn(partial(ApiServer, store, ServerConfig(), nodes=lambda name: store)))
+        api = ApiServerHarness(
+            system, await system.spawn(partial(ApiServer, store, ServerConfig(), nodes=lambda name: store))
+        )
         await api.create("serviceaccounts", {"metadata": {"name": "default"}})
         await api.create("pods", pod("p", nodeName="n"))
         served.answers["no"] = lambda _: {"allowed": False}
@@ -389,7 +395,9 @@ async def test_attaching_to_a_pod_can_be_denied(served: Program) -> None:
         await system.stop_actor(api.api)
 
 
-async def test_what_a_webhook_adds_to_a_custom_object_is_pruned_and_gets_defaults(api: Desk, served: Program) -> None:
+async def test_what_a_webhook_adds_to_a_custom_object_is_pruned_and_gets_defaults(
+    api: ApiServerHarness, served: Program
+) -> None:
     properties = {"data": {"type": "object", "properties": {"a": {"type": "string"}, "b": {"default": "2"} | TEXT}}}
     names = {"plural": "things", "singular": "thing", "kind": "Thing", "listKind": "ThingList"}
     versions = [
@@ -421,7 +429,7 @@ async def test_what_a_webhook_adds_to_a_custom_object_is_pruned_and_gets_default
     assert served.asked["add"][0]["requestKind"]["version"] == "v2"
 
 
-async def test_a_large_object_is_sent_whole(api: Desk, served: Program) -> None:
+async def test_a_large_object_is_sent_whole(api: ApiServerHarness, served: Program) -> None:
     await configure(api, "Validating", "see", webhook("see", served.config("see")))
     text = "x" * 900_000
     assert (await api.create("configmaps", config_map("a", x=text))).code == 201
@@ -429,7 +437,7 @@ async def test_a_large_object_is_sent_whole(api: Desk, served: Program) -> None:
 
 
 async def test_equal_pods_are_worked_out_once_unless_a_webhook_sees_them(
-    api: Desk, served: Program, monkeypatch: pytest.MonkeyPatch
+    api: ApiServerHarness, served: Program, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     found: list[bool] = []
     finish = EqualWrites.finish
@@ -454,7 +462,7 @@ EVERYTHING = [rule("*/*", "*", group="*", version="*")]
 
 
 @pytest.mark.parametrize("kind", ["Mutating", "Validating"])
-async def test_no_webhook_sees_reviews(api: Desk, served: Program, kind: str) -> None:
+async def test_no_webhook_sees_reviews(api: ApiServerHarness, served: Program, kind: str) -> None:
     await configure(api, kind, "all", webhook("all", served.config("all"), rules=EVERYTHING))
     access = {"resourceAttributes": {"verb": "get", "resource": "pods", "namespace": "default"}}
     for group, resource, namespace, spec in (
@@ -472,7 +480,7 @@ async def test_no_webhook_sees_reviews(api: Desk, served: Program, kind: str) ->
 
 
 async def test_objects_reach_a_webhook_with_their_kind_if_the_client_has_left_it_out(
-    api: Desk, served: Program
+    api: ApiServerHarness, served: Program
 ) -> None:
     await configure(api, "Mutating", "all", webhook("all", served.config("all"), rules=EVERYTHING))
     name = {"metadata": {"name": "p"}}

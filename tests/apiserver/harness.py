@@ -1,4 +1,4 @@
-"""An API server with a store in memory, and short methods for requests to it."""
+"""The harness of API server tests: the real server with a store in memory, and short methods for requests."""
 
 from __future__ import annotations
 
@@ -6,13 +6,14 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from functools import partial
-from typing import Any
+from typing import Any, Self
 
 import msgspec
 
 from actors import Actor, Clock, Ref, System
 from actors.system import Tap
 from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.http.door import HttpDoor
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.mailbox import REQUEST_SECONDS
 from orchestrator.client.protocol import (
@@ -31,6 +32,7 @@ from orchestrator.client.protocol import (
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import Compact, Get
 from orchestrator.store.store import Store
+from tests.harness import Harness
 
 ADMIN = Identity("admin", ("system:masters", "system:authenticated"))
 GROUPS = {
@@ -97,21 +99,43 @@ class Collector(Actor):
         self._frames.put_nowait(message)
 
 
-class Desk:
-    """Sends requests as the user ``who``. Resources are given by their plural name; namespaced ones are in
-    ``default``."""
+class ApiServerHarness(Harness):
+    """A harness with the real API server, whose methods return the server's raw responses.
 
-    def __init__(self, system: System, api: Ref[Any], who: Identity = ADMIN, store: Ref[Any] | None = None) -> None:
-        self.system = system
+    Resources are given by their plural name; namespaced resources are in ``default``.
+    """
+
+    def __init__(
+        self, system: System, api: Ref[Any], identity: Identity = ADMIN, store: Ref[Any] | None = None
+    ) -> None:
+        super().__init__(system, api, identity)
         self.store = store
-        self.api = api
-        self.who = who
 
-    def as_(self, user: str, *groups: str) -> Desk:
-        return Desk(self.system, self.api, Identity(user, groups))
+    @classmethod
+    @asynccontextmanager
+    async def start(
+        cls, config: ServerConfig | None = None, tap: Tap | None = None, clock: Clock | None = None, **options: Any
+    ) -> AsyncIterator[Self]:
+        """Run an API server with a store in memory. ``options`` are keyword arguments of ``ApiServer``."""
+        async with System(seed=1, tap=tap, clock=clock) as system:
+            store = await system.spawn(Store, MemoryLog(), name="store")
+            api = await system.spawn(partial(ApiServer, store, config or ServerConfig(), **options), name="api")
+            yield cls(system, api, store=store)
+            await system.stop_actor(api)
+
+    @asynccontextmanager
+    async def serve_http(self, config: ServerConfig, **options: Any) -> AsyncIterator[int]:
+        """Serve the API over plain HTTP on the loopback address, and yield the port. ``options`` go to the server."""
+        server = HttpDoor(self.api, config, **options)
+        actor = await self.system.spawn(lambda: server, name="door")
+        yield server.port
+        await self.system.stop_actor(actor)
+
+    def as_(self, user: str, *groups: str) -> ApiServerHarness:
+        return ApiServerHarness(self.system, self.api, Identity(user, groups))
 
     async def ask(self, request: Request, subscriber: Ref[Any] | None = None) -> Response:
-        response: Response = await self.api.ask(ApiRequest(self.who, request, subscriber), REQUEST_SECONDS)
+        response: Response = await self.api.ask(ApiRequest(self.identity, request, subscriber), REQUEST_SECONDS)
         return response
 
     async def compact(self) -> None:
@@ -121,7 +145,7 @@ class Desk:
         await self.store.ask(Compact(now.revision))
 
     async def batch(self, *requests: Request) -> list[Response]:
-        reply: BatchReply = await self.api.ask(BatchRequest([Batch(self.who, list(requests))]))
+        reply: BatchReply = await self.api.ask(BatchRequest([Batch(self.identity, list(requests))]))
         return reply.replies[0]
 
     async def create(self, resource: str, body: Any, **more: Any) -> Response:
@@ -186,7 +210,7 @@ def pod(name: str = "", **spec: Any) -> dict[str, Any]:
     return {"metadata": metadata, "spec": {"containers": [{"name": "c", "image": "nginx"}], **spec}}
 
 
-async def define(api: Desk, definition: dict[str, Any]) -> None:
+async def define(api: ApiServerHarness, definition: dict[str, Any]) -> None:
     """Create a CustomResourceDefinition and have it served."""
     assert (await api.create("customresourcedefinitions", definition)).code == 201
     status = {"conditions": [{"type": kind, "status": "True"} for kind in ("NamesAccepted", "Established")]}
@@ -197,13 +221,8 @@ async def define(api: Desk, definition: dict[str, Any]) -> None:
 
 
 @asynccontextmanager
-async def desk(
-    config: ServerConfig | None = None, tap: Tap | None = None, clock: Clock | None = None
-) -> AsyncIterator[Desk]:
-    async with System(seed=1, tap=tap, clock=clock) as system:
-        store = await system.spawn(Store, MemoryLog(), name="store")
-        api = await system.spawn(partial(ApiServer, store, config or ServerConfig()), name="api")
-        made = Desk(system, api, store=store)
-        await made.create("serviceaccounts", {"metadata": {"name": "default"}})
-        yield made
-        await system.stop_actor(api)
+async def start_api_server(*args: Any, **options: Any) -> AsyncIterator[ApiServerHarness]:
+    """``ApiServerHarness.start``, with the ServiceAccount ``default`` that pods need."""
+    async with ApiServerHarness.start(*args, **options) as harness:
+        await harness.create("serviceaccounts", {"metadata": {"name": "default"}})
+        yield harness

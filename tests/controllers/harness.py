@@ -1,49 +1,46 @@
-"""The fixture of controller tests: a system with the fake API server, informers and the tested controllers."""
+"""The harness of controller tests: a system with the fake API server, informers and the tested controllers."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from typing import Any
+from typing import Any, Self
 
-from actors import Ref, System, child
+from actors import Ref, child
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.client.client import Client
-from orchestrator.client.fake import FakeApi
 from orchestrator.client.informer import Informer
 from orchestrator.client.informers import Informers
-from orchestrator.client.kinds import PODS, Kind
-from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.client.protocol import Identity
-from orchestrator.client.recorder import EventWriter, Recorder
+from orchestrator.client.kinds import PODS
+from orchestrator.client.recorder import Recorder
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.store.protocol import Changes
+from tests.harness import FakeApiHarness
 
 
-class Stage:
-    def __init__(self, system: System, api: FakeApi, client: Client, informers: Informers, recorder: Recorder) -> None:
-        self.system = system
-        self.api = api
-        self.client = client
-        self.informers = informers
-        self.recorder = recorder
-        self.actors: list[Any] = []
+class ControllerHarness(FakeApiHarness):
+    """``actors`` has every controller instance that was created, including those of restarts."""
 
-    async def play(self, controller: type[Controller], *args: Any) -> Ref[Any]:
-        def make() -> Controller:
-            made = controller(self.client, self.informers, self.recorder, *args)
-            self.actors.append(made)
-            return made
+    informers: Informers
+    recorder: Recorder
+    actors: list[Controller]
 
-        return await self.system.spawn(child(make), name=controller.__name__)
+    @classmethod
+    @asynccontextmanager
+    async def start(cls, *, lag_seconds: float = 0.0) -> AsyncIterator[Self]:
+        """Run the harness with caches that show each change after ``lag_seconds``."""
+        async with super().start() as harness:
+            harness.recorder = await harness.start_recorder("test")
+            harness.informers = harness.create_informers(lambda informer: lagging(informer, lag_seconds))
+            harness.actors = []
+            yield harness
 
-    async def settle(self, seconds: float = 1.0) -> None:
-        """Advance the cluster's clock; everything that is due in this time runs."""
-        await self.system.clock.sleep(seconds)
+    async def start_controller(self, controller: type[Controller], *args: Any) -> Ref[Any]:
+        def create_controller() -> Controller:
+            self.actors.append(controller(self.client, self.informers, self.recorder, *args))
+            return self.actors[-1]
 
-    async def objects(self, kind: Kind, namespace: str | None = None) -> list[Object]:
-        return (await self.client.list(kind, namespace)).objects()
+        return await self.system.spawn(child(create_controller), name=controller.__name__)
 
     async def make_ready(self, *, when: Callable[[Object], bool] = lambda pod: True) -> int:
         """Do a kubelet's work: pods without conditions become Running and Ready. Returns their number."""
@@ -62,21 +59,6 @@ def ready_status(now: float, number: int = 0) -> Object:
         "podIP": f"10.0.{number // 250}.{number % 250 + 1}",
         "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": moment}],
     }
-
-
-@asynccontextmanager
-async def stage(*, lag_seconds: float = 0.0) -> AsyncIterator[Stage]:
-    """``lag_seconds``: the delay with which caches show a change."""
-    async with System(seed=1) as system:
-        api = FakeApi()
-        ref = await system.spawn(child(lambda: api), name="api")
-        client = Client(MailboxTransport(ref, Identity("test")))
-        writer = await system.spawn(child(EventWriter, client, "test"), name="events")
-
-        async def spawn(factory: Callable[[], Any], name: str) -> Ref[Any]:
-            return await system.spawn(child(lambda: lagging(factory(), lag_seconds)), name=name)
-
-        yield Stage(system, api, client, Informers(client, spawn), Recorder(writer))
 
 
 def lagging(informer: Informer, seconds: float) -> Informer:

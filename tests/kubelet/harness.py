@@ -1,0 +1,54 @@
+"""The harness of kubelet tests: one node with a simulated runtime, against the fake API server in virtual time."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Self
+
+from actors import LoopClock
+from orchestrator.client.protocol import Identity
+from orchestrator.client.recorder import Recorder
+from orchestrator.kubelet.heartbeats import Heartbeats
+from orchestrator.kubelet.kubelet import Kubelet
+from orchestrator.kubelet.materials import BareMaterials
+from orchestrator.kubelet.node import NodeConfig
+from orchestrator.kubelet.prober import SimulatedProber
+from orchestrator.kubelet.registrations import Registrations
+from orchestrator.kubelet.runtime.behaviour import Behaviours, Rule
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from tests.harness import FakeApiHarness
+
+
+class KubeletHarness(FakeApiHarness):
+    """The node ``node-1``, with a runtime of the class ``RUNTIME``. A test or its fixture calls ``start_kubelet``."""
+
+    IDENTITY = Identity("system:node:node-1", ("system:nodes",))
+    RUNTIME = SimulatedRuntime
+
+    @classmethod
+    @asynccontextmanager
+    async def start(cls) -> AsyncIterator[Self]:
+        async with super().start() as harness:
+            harness.clock = LoopClock()
+            yield harness
+        harness.world.close()
+
+    async def start_kubelet(self, *rules: Rule, config=None, prober=None, materials=None, clock=None) -> None:
+        """Start a kubelet whose containers follow ``rules``. The keywords replace arguments of ``Kubelet``."""
+        self.world = SimulatedWorld(self.clock, random.Random(1), Behaviours(rules))
+        self.runtime = self.RUNTIME(self.world)
+        self.kubelet = await self.system.spawn(
+            Kubelet,
+            self.client,
+            config or NodeConfig("node-1"),
+            self.runtime,
+            prober or SimulatedProber(self.runtime),
+            materials or BareMaterials(),
+            Recorder(None),
+            Registrations(),
+            Heartbeats(self.clock),
+            clock,
+            name="kubelet",
+        )
