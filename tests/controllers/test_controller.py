@@ -123,3 +123,30 @@ async def test_a_plan_sees_the_writes_of_the_previous_plan() -> None:
         await s.start_controller(Steps)
         await s.settle(5.0)
         assert Steps.seen[:5] == [(0, 1), (1, 1), (2, 1), (3, 1), (3, 0)]
+
+
+@pytest.mark.parametrize(("expects", "secrets_seen"), [(True, [0, 1]), (False, [0, 0])])
+async def test_expect_delays_the_next_reconcile_until_the_cache_has_the_write(expects, secrets_seen) -> None:
+    secret_counts = []
+
+    class Writer(Controller, kind=CONFIGMAPS):
+        owns = ("secrets",)
+
+        async def reconcile(self, key: str) -> Outcome:
+            secret_counts.append(len(self.cache(SECRETS)))
+            if len(secret_counts) == 1:
+                metadata = {"name": "written", "namespace": "default"}
+                secret = await self.client.create(SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
+                revision = int(secret["metadata"]["resourceVersion"])
+                Controller.expect(self, key, CERTIFICATES, revision + 100)  # This kind has no cache.
+                if expects:
+                    Controller.expect(self, key, SECRETS, revision)
+                    Controller.expect(self, key, SECRETS, revision - 1)  # The highest revision counts.
+                self.queue.add(key)
+            return DONE
+
+    async with ControllerHarness.start(lag_seconds=1.0) as harness:
+        await make(harness.client, "trigger")
+        await harness.start_controller(Writer)
+        await harness.settle(10.0)
+    assert secret_counts == secrets_seen

@@ -61,8 +61,6 @@ class Reconciler(Actor):
         self.caches: dict[str, Cache] = {}
         """The caches by the label of their kind."""
         self._freshness = Freshness(client, informers, self.kind, self.caches)
-        self.expect = self._freshness.expect
-        """``expect(key, kind, revision)`` must follow each write that is not made with ``write``."""
         self._last_run: dict[str, float] = {}
         """When each key was last reconciled; filled only if ``pace_seconds`` is set."""
         self._running = 0
@@ -106,6 +104,13 @@ class Reconciler(Actor):
             raise
         self.expect(key, kind, max((revision_of(response) for response in responses), default=0))
         return responses
+
+    def expect(self, key: str, kind: Kind, revision: int) -> None:
+        """Delay the next reconcile of ``key`` until the cache of ``kind`` has reached ``revision``.
+
+        Call this method after each write that is not made with ``write``. It ignores a kind that has no cache here.
+        """
+        self._freshness.expect(key, kind, revision)
 
     def event(self, kind: Kind, view: View, reason: str, message: str, *, warning: bool = False) -> None:
         """Record a Kubernetes Event about ``view``."""
