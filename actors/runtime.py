@@ -59,6 +59,8 @@ def add_counts(totals: dict[str, list[Any]], cell: Cell) -> None:
 class Runtime(ABC):
     """The part of a ``System`` that the library's other modules use."""
 
+    __slots__ = ("__dict__", "__weakref__", "asks", "encode", "envelopes", "spans", "thread")
+    """The attributes that every message needs. As slots, they are read without a dict lookup."""
     workers: Scheduler
 
     def __init__(self, name: str, seed: int | None, tap: Tap | None) -> None:
