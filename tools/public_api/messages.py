@@ -1,0 +1,66 @@
+"""Describes the wire names of messages, and the encoded form of their fields and replies."""
+
+from __future__ import annotations
+
+import importlib
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import msgspec.inspect as schema
+
+from actors.message import Message, reply_type, type_name
+
+PACKAGES = ("actors", "orchestrator")
+
+
+def import_message_classes(root: Path) -> list[type[Message]]:
+    """Import every module of the project and return the message classes that they define."""
+    for package in PACKAGES:
+        for path in (root / package).rglob("*.py"):
+            if path.stem not in ("__main__", "hatch_build") and "node_modules" not in path.parts:
+                importlib.import_module(
+                    ".".join(path.relative_to(root).with_suffix("").parts).removesuffix(".__init__")
+                )
+    return [cls for cls in _list_subclasses(Message) if cls.__module__.partition(".")[0] in PACKAGES]
+
+
+def describe_messages(root: Path) -> Iterator[str]:
+    """Describe each message by its wire name. Nested structs are named by the fields that lead to them."""
+    for cls in import_message_classes(root):
+        wire_name = type_name(cls)
+        yield f"message {wire_name}"
+        yield from _describe_fields(wire_name, schema.type_info(cls), ())
+        yield from _describe_type(f"{wire_name}:reply", schema.type_info(reply_type(cls)), ())
+
+
+def _list_subclasses(cls: type[Message]) -> list[type[Message]]:
+    return [descendant for child in cls.__subclasses__() for descendant in (child, *_list_subclasses(child))]
+
+
+def _describe_fields(path: str, struct: Any, ancestors: tuple[type, ...]) -> Iterator[str]:
+    is_array = isinstance(struct, schema.NamedTupleType) or getattr(struct, "array_like", False)
+    for position, field in enumerate(struct.fields):
+        key = position if is_array else field.encode_name
+        yield f"field {path} {key}{' required' if field.required else ''}"
+        yield from _describe_type(f"{path}/{key}", field.type, (*ancestors, struct.cls))
+
+
+def _describe_type(path: str, node: Any, ancestors: tuple[type, ...]) -> Iterator[str]:
+    if isinstance(node, schema.StructType | schema.DataclassType | schema.NamedTupleType):
+        if node.cls not in ancestors:
+            tag = getattr(node, "tag", None)
+            tagged_path = path if tag is None else f"{path}#{tag}"
+            yield f"struct {tagged_path}"
+            yield from _describe_fields(tagged_path, node, ancestors)
+    elif isinstance(node, schema.EnumType):
+        yield from (f"value {path} {member.value!r}" for member in node.cls)
+    elif isinstance(node, schema.TupleType):
+        for position, item_type in enumerate(node.item_types):
+            yield from _describe_type(f"{path}/{position}", item_type, ancestors)
+    else:  # A union or a collection.
+        for attribute in msgspec.structs.astuple(node):
+            for child in attribute if isinstance(attribute, tuple) else (attribute,):
+                if isinstance(child, schema.Type):
+                    yield from _describe_type(path, child, ancestors)
