@@ -1,0 +1,176 @@
+"""Upgrades from the last release: a group of members that takes writes, and stored jobs."""
+
+import asyncio
+import contextlib
+import itertools
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
+from orchestrator.client.https import HttpTransport
+from orchestrator.client.kinds import CONFIGMAPS
+from orchestrator.client.kubeconfig import load
+from orchestrator.daemon.datadir import read_record
+from tests.polling import wait_until
+
+pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
+
+RELEASE = "accc0bcf"
+CURRENT_TREE = Path(__file__).parents[2]
+MEMBERS = (1, 2, 3)
+WRITES_PER_STAGE = 20
+"""Each member must acknowledge this many writes before the upgrade continues."""
+WRITE_INTERVAL_SECONDS = 0.05
+TIMEOUT_SECONDS = 120
+
+
+@pytest.fixture(scope="module")
+def release_tree(tmp_path_factory):
+    """A directory with the source of the release."""
+    git = ["git", "-C", str(CURRENT_TREE)]
+    if subprocess.run([*git, "cat-file", "-e", f"{RELEASE}^{{commit}}"], capture_output=True).returncode:
+        pytest.skip(f"the commit {RELEASE} is not in this clone; `git fetch --unshallow` gets it")
+    tree = tmp_path_factory.mktemp("release")
+    archive = subprocess.run([*git, "archive", RELEASE, "actors", "orchestrator"], capture_output=True, check=True)
+    subprocess.run(["tar", "-x", "-C", str(tree)], input=archive.stdout, check=True)
+    imported_files = run_python(
+        tree, "-c", "import actors, orchestrator; print(actors.__file__, orchestrator.__file__)"
+    )
+    assert imported_files.count(str(tree)) == 2
+    return tree
+
+
+def run_python(tree, *arguments):
+    """Run Python so that it and its child processes import the source in ``tree``. Return the output."""
+    environment = {**os.environ, "PYTHONPATH": str(tree)}
+    command = [sys.executable, *map(str, arguments)]
+    result = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
+
+
+async def run_podium(tree, *arguments):
+    return await asyncio.to_thread(run_python, tree, "-m", "orchestrator.cli.main", *arguments)
+
+
+def find_source_tree(member_dir):
+    """The source tree of a running member."""
+    variables = Path(f"/proc/{read_record(member_dir).pid}/environ").read_text().split("\0")
+    return Path(dict(variable.split("=", 1) for variable in variables if "=" in variable)["PYTHONPATH"])
+
+
+class Writer:
+    """Creates ConfigMaps through the API server of one member, and records the acknowledged writes."""
+
+    def __init__(self, member_dir):
+        self.member_dir = member_dir
+        self.acknowledged = {}
+
+    @contextlib.asynccontextmanager
+    async def connect(self):
+        transport = HttpTransport(load(self.member_dir / "kubeconfig"))
+        try:
+            yield Client(transport)
+        finally:
+            await transport.close()
+
+    async def write_forever(self):
+        names = (f"{self.member_dir.name}-{number}" for number in itertools.count())
+        while True:
+            try:
+                async with self.connect() as client:  # A restarted member listens on a new port.
+                    for name in names:
+                        config_map = {"metadata": {"name": name}, "data": {"value": name}}
+                        created = await client.create(CONFIGMAPS, config_map, "default")
+                        self.acknowledged[name] = (created["metadata"]["resourceVersion"], {"value": name})
+                        await asyncio.sleep(WRITE_INTERVAL_SECONDS)
+            except (TransportError, StatusError) as error:
+                if isinstance(error, StatusError) and error.code < 500:
+                    raise
+                await asyncio.sleep(WRITE_INTERVAL_SECONDS)
+
+    async def read_config_maps(self):
+        async with self.connect() as client:
+            listing = await client.list(CONFIGMAPS, "default")
+        objects = [item.decode() for item in listing.items]
+        return {obj["metadata"]["name"]: (obj["metadata"]["resourceVersion"], obj.get("data")) for obj in objects}
+
+
+async def wait_for_writes(writers):
+    targets = {writer: len(writer.acknowledged) + WRITES_PER_STAGE for writer in writers}
+    await wait_until(
+        lambda: all(len(writer.acknowledged) >= target for writer, target in targets.items()),
+        timeout_seconds=TIMEOUT_SECONDS,
+        description=f"writes through {[writer.member_dir.name for writer in writers]}",
+    )
+
+
+async def test_a_rolling_upgrade_of_three_members_loses_no_acknowledged_write(release_tree, tmp_path):
+    data_dir = tmp_path / "podium"
+    up = ("up", "--detach", "--data-dir", data_dir, "--members", 3, "--runtime", "simulated", "--listen", "127.0.0.1:0")
+    writers = [Writer(data_dir / f"member-{member}") for member in MEMBERS]
+    try:
+        await run_podium(release_tree, *up)
+        async with asyncio.TaskGroup() as group:
+            tasks = [group.create_task(writer.write_forever()) for writer in writers]
+            await wait_for_writes(writers)
+            for upgraded_count, writer in enumerate(writers, 1):
+                await run_podium(CURRENT_TREE, "down", "--data-dir", writer.member_dir)
+                # While the second member is down, the majority is one old and one new member.
+                await wait_for_writes([other for other in writers if other is not writer])
+                await run_podium(CURRENT_TREE, *up)  # Starts only the member that is down.
+                trees = [find_source_tree(other.member_dir) for other in writers]
+                assert trees == [CURRENT_TREE] * upgraded_count + [release_tree] * (len(MEMBERS) - upgraded_count)
+                await wait_for_writes(writers)
+            for task in tasks:
+                task.cancel()
+        acknowledged = {name: value for writer in writers for name, value in writer.acknowledged.items()}
+        for writer in writers:
+            stored = await writer.read_config_maps()
+            assert {name: stored.get(name) for name in acknowledged} == acknowledged
+    finally:
+        await run_podium(CURRENT_TREE, "down", "--data-dir", data_dir)
+
+
+JOBS_PROGRAM = """
+import asyncio, math, sys
+from actors import Actor, Ask, Job, Jobs, PoolSize, System, submit
+from actors.blocking import Run, run
+
+class {name}(Ask[int]{options}):
+    number: int
+
+class Worker(Actor):
+    async def receive(self, message):
+        if sys.argv[2] == "submit":
+            await asyncio.Event().wait()
+        return math.factorial(*message.args) if isinstance(message, Run) else message.number ** 2
+
+async def main():
+    async with System(store=sys.argv[1]) as system:
+        jobs = await system.spawn(Jobs, Worker, PoolSize(0, 1), name="jobs")
+        for id, message in ("user", {name}(7)), ("library", run(math.factorial, 5)):
+            if sys.argv[2] == "submit":
+                await submit(jobs, message, id=id, delay_seconds=1.0)
+            else:
+                print(await Job(jobs, id, type(message)).result())
+
+asyncio.run(main())
+"""
+
+
+@pytest.mark.parametrize(
+    ("name", "options"), [("Square", ""), ("Renamed", ", wire_name='__main__.Square'")], ids=["unchanged", "renamed"]
+)
+def test_jobs_that_the_release_stored_run(release_tree, tmp_path, name, options):
+    """One job has a message class of the program, and the other job has a message class of the library."""
+    store = tmp_path / "jobs.sqlite"
+    run_python(release_tree, "-c", JOBS_PROGRAM.format(name="Square", options=""), store, "submit")
+    output = run_python(CURRENT_TREE, "-c", JOBS_PROGRAM.format(name=name, options=options), store, "fetch")
+    assert output.split() == ["49", "120"]
