@@ -9,7 +9,7 @@ from hypothesis import settings
 settings.register_profile("podium", deadline=None)
 settings.load_profile("podium")
 
-pytest_plugins = ["actors.testing.plugin"]
+pytest_plugins = ["actors.testing.plugin", "tests.timeouts"]
 
 structlog.configure(
     processors=[

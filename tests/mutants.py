@@ -99,7 +99,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description="run planted bugs against the explorers")
     parser.add_argument("suites", nargs="*", choices=[[], *LIMITS], help="all when none is named")
     parser.add_argument("--patch", type=Path, help="one patch, not those of the suites")
-    parser.add_argument("--only", default="", help="patches whose name holds this")
+    parser.add_argument("--only", nargs="+", default=[""], help="patches whose name contains one of these texts")
     parser.add_argument("--full", action="store_true", help="the suite's whole limit of seeds")
     parser.add_argument("--jobs", type=int, default=2)
     options = parser.parse_args()
@@ -109,7 +109,7 @@ def main() -> int:
         print("\n".join(map(str, verdicts)))
         return 0 if any(verdict.caught for verdict in verdicts) else 1
     pairs = [(path, suite) for suite in suites for path in sorted((ROOT / "tests" / suite / "mutants").glob("*.patch"))]
-    pairs = [(path, suite) for path, suite in pairs if options.only in path.stem]
+    pairs = [(path, suite) for path, suite in pairs if any(text in path.stem for text in options.only)]
     with ThreadPoolExecutor(options.jobs) as pool:
         verdicts = []
         for verdict in pool.map(lambda pair: judge(*pair, full=options.full), pairs):

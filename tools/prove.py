@@ -2,7 +2,7 @@
 
 A proof runs many more seeds than CI has time for. The last lines of each part's output are stored with the commit in
 ``bench/results/proofs.json``, and as a table in ``proofs.md``. A failed part is recorded too, and ends the proof.
-``make simulate-long`` and ``make simulate-cluster`` can be interrupted and continued; they have their own result files.
+``make simulate-store`` and ``make simulate-cluster`` can be interrupted and resumed; they have their own result files.
 """
 
 from __future__ import annotations

@@ -1,11 +1,12 @@
-"""Run the tests of the actor library on every installed and supported Python: ``python tools/test_pythons.py``.
+"""Run the tests of the actor library on another Python: ``python tools/test_pythons.py 3.13``.
 
-Interpreters are searched on the PATH and below ``~/.pyenv/versions``; missing versions are reported and skipped. Each
-has a virtual environment in ``.venv-pythons`` with the locked versions of the dependencies.
+Interpreters are searched on the PATH and below ``~/.pyenv/versions``; the exit status is 77 if there is none. Each
+version has a virtual environment in ``.venv-pythons`` with the locked versions of the dependencies.
 """
 
 from __future__ import annotations
 
+import argparse
 import os
 import shutil
 import subprocess
@@ -13,10 +14,10 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
-VERSIONS = ("3.11", "3.12", "3.13")
+CANNOT_RUN_STATUS = 77
 PACKAGES = (
     *("aiohttp", "anyio", "cryptography", "msgpack", "msgspec", "prometheus-client", "structlog", "uvloop"),
-    *("fastapi", "httpx", "hypothesis", "opentelemetry-sdk", "pytest", "pytest-asyncio"),
+    *("fastapi", "httpx", "hypothesis", "opentelemetry-sdk", "pytest", "pytest-asyncio", "pytest-timeout"),
 )
 """The packages that ``actors`` and its tests import."""
 SUITE = ("tests/actors", "--ignore", "tests/actors/test_typed.py")
@@ -53,20 +54,17 @@ def prepare(version: str, interpreter: Path) -> Path:
 
 
 def main() -> int:
-    failed = []
-    for version in VERSIONS:
-        interpreter = find(version)
-        if interpreter is None:
-            print(f"Python {version}: skipped, no such interpreter on the PATH or below ~/.pyenv/versions", flush=True)
-            continue
-        print(f"Python {version}: {interpreter}", flush=True)
-        environment = {**os.environ, "PYTHONDONTWRITEBYTECODE": "1"}
-        command = [prepare(version, interpreter), "-m", "pytest", "-q", "-p", "no:cacheprovider", *SUITE]
-        if subprocess.run(command, cwd=ROOT, env=environment).returncode:
-            failed.append(version)
-    if failed:
-        print(f"failed on Python {', '.join(failed)}")
-    return 1 if failed else 0
+    parser = argparse.ArgumentParser(description="run the tests of the actor library on another Python")
+    parser.add_argument("version", help="such as 3.13")
+    version = parser.parse_args().version
+    interpreter = find(version)
+    if interpreter is None:
+        print(f"no Python {version} on the PATH or below ~/.pyenv/versions")
+        return CANNOT_RUN_STATUS
+    command = [prepare(version, interpreter), "-m", "pytest", "-q", "-p", "no:cacheprovider", *SUITE]
+    if junit := os.environ.get("JUNIT"):
+        command.append(f"--junitxml={junit}")
+    return subprocess.run(command, cwd=ROOT, env={**os.environ, "PYTHONDONTWRITEBYTECODE": "1"}).returncode
 
 
 if __name__ == "__main__":

@@ -18,7 +18,7 @@ NEEDED = "import aiohttp, aiosqlite, anyio, cryptography, msgspec, numpy, orjson
 
 
 def pythons() -> list[str]:
-    """This interpreter, and those of ``make test-pythons`` that have the packages in ``NEEDED``."""
+    """This interpreter, and those of ``make test-full ARGS=python`` that have the packages in ``NEEDED``."""
     found = [sys.executable]
     for candidate in sorted(ROOT.glob(".venv-pythons/*/bin/python")):
         if subprocess.run([candidate, "-c", NEEDED], capture_output=True).returncode == 0:

@@ -1,4 +1,7 @@
-"""What a user sees when Docker, a container or the machine fails. ``make prove-faults`` runs all of it, as root."""
+"""What a user sees when Docker, a container or the machine fails.
+
+``make test-full ARGS=prove-faults`` runs these tests, as root.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""What a user sees when the machine of a node fails: ``make prove-faults`` runs it, as root with containerd."""
+"""What a user sees when the machine of a node fails.
+
+``make test-full ARGS=prove-faults`` runs these tests, as root with containerd.
+"""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.e2e
 RATE = 220
 CONCURRENT = 200
 FLOOR = 200
-"""The least average rate that ``make prove-traffic`` accepts. Timers make it slightly lower than ``RATE``."""
+"""The least average rate that the traffic tests accept. Timers make it slightly lower than ``RATE``."""
 LEAST = 500
 """Requests that the test must have sent. A slow machine sends fewer in a second, but takes longer for the update."""
 

@@ -1,6 +1,6 @@
 """Machines in two networks: all pods talk, a policy holds, one machine is lost, returns and is deleted.
 
-``make prove-machines`` runs it.
+``make test-full ARGS=prove-machines`` runs it.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """A cluster loses no request while another one on the same machine starts and stops, again and again.
 
-``make prove-traffic`` does that twenty times.
+``make test-full ARGS=prove-traffic`` does that twenty times.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """No request to a Service or an Ingress fails while their pods are updated, deleted, drained and killed.
 
-``make prove-traffic`` runs it. The pods have a readiness probe, and sleep before they are stopped, as
+``make test-full ARGS=prove-traffic`` runs it. The pods have a readiness probe, and sleep before they are stopped, as
 ``docs/network.md`` advises.
 """
 

@@ -13,6 +13,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.e2e.binaries import unavailable
+
 START_SECONDS = 30.0
 
 
@@ -32,7 +34,8 @@ def free_ports(count: int) -> list[int]:
 def running(folder: Path) -> Iterator[str]:
     """Its URL, for as long as the context lasts."""
     program = binary()
-    assert program is not None, "an etcd is installed"
+    if program is None:
+        unavailable("etcd is not installed")
     client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
     command = [
         program,

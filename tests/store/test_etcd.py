@@ -22,7 +22,6 @@ from tests.store.conformance import PROMISES, Made, a_watch_sees_every_change_on
 
 Promise = Callable[[Made], Awaitable[None]]
 every_promise = pytest.mark.parametrize("promise", PROMISES, ids=lambda promise: promise.__name__)
-a_real_etcd = pytest.mark.skipif(etcd.binary() is None, reason="no etcd here")
 FAST = "/dev/shm" if Path("/dev/shm").is_dir() else None
 
 
@@ -65,7 +64,6 @@ async def test_a_store_over_our_gateway_keeps_its_promise(promise: Promise) -> N
 
 
 @pytest.mark.e2e
-@a_real_etcd
 @every_promise
 async def test_a_store_over_etcd_keeps_its_promise(promise: Promise) -> None:
     async with over_etcd() as made:

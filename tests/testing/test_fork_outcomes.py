@@ -53,7 +53,7 @@ async def compared(operation: Operation) -> tuple[Object, Object]:
 
 
 QUICK = ("drain two nodes", "scale beyond the room", "scale under a quota")
-"""``make prove-forks`` tries the others too."""
+"""``make test-full ARGS=prove-forks`` tries the others too."""
 ANY_NODE = ("lose a node", "taint a node for all pods", "upgrade one that may not share a node", "scale under a quota")
 """Several nodes are equally good, and the scheduler takes any of them."""
 

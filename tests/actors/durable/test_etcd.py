@@ -23,7 +23,6 @@ from tests.store import etcd
 pytestmark = [
     pytest.mark.real_loop,
     pytest.mark.slow,
-    pytest.mark.skipif(etcd.binary() is None, reason="no etcd here"),
 ]
 SECRET = Secret(b"a secret of the tests")
 LEASE_SECONDS = 300

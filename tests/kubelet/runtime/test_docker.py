@@ -18,6 +18,7 @@ from orchestrator.kubelet.runtime.docker import pause
 from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions, SandboxConfig, State
+from tests.e2e.binaries import unavailable
 from tests.kubelet.runtime_conformance import ANY, REAL, UID, Kit, Promise, find, run, sandbox, text, wait_for
 
 pytestmark = pytest.mark.e2e
@@ -44,8 +45,8 @@ def busybox() -> bytes:
 
 @pytest.fixture(scope="module")
 def image() -> str:
-    if subprocess.run(["docker", "info"], capture_output=True, timeout=30).returncode != 0:
-        pytest.skip("no Docker engine answers")
+    if not shutil.which("docker") or subprocess.run(["docker", "info"], capture_output=True, timeout=30).returncode:
+        unavailable("no Docker engine answers")
     if subprocess.run(["docker", "image", "inspect", IMAGE], capture_output=True, timeout=30).returncode != 0:
         subprocess.run(["docker", "import", "-", IMAGE], input=busybox(), check=True, capture_output=True, timeout=60)
     return IMAGE

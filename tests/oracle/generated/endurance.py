@@ -1,4 +1,4 @@
-"""Generated requests to Podium alone, for hours if asked: ``make oracle-endurance``.
+"""Generated requests to Podium alone, for hours if asked: ``make test-full ARGS=endurance``.
 
 Several clients send them at the same time, and no answer may be an internal error of the server. Meanwhile another
 client reads the same object repeatedly. Its 99th percentile latency and the memory of the process are printed after

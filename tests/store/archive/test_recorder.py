@@ -28,7 +28,7 @@ from orchestrator.store.store import Store
 pytestmark = pytest.mark.real_loop
 
 MOMENTS = int(os.environ.get("PODIUM_MOMENTS", "60"))
-"""Revisions that the property test compares. ``make prove-history`` compares 1,000."""
+"""Revisions that the property test compares. ``make test-full ARGS=prove-history`` compares 1,000."""
 SEED = int(os.environ.get("PODIUM_SEED", "1"))
 LATE = 1 << 50
 

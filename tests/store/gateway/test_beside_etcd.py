@@ -18,7 +18,7 @@ from orchestrator.store.store import Store
 from tests.store import etcd
 from tests.store.gateway.requests import ALL, REQUESTS, WATCHED, WATCHES
 
-pytestmark = [pytest.mark.e2e, pytest.mark.skipif(etcd.binary() is None, reason="no etcd here")]
+pytestmark = pytest.mark.e2e
 OWN = ("cluster_id", "member_id", "raft_term")
 """Fields whose values differ between any two servers."""
 WORDED = ("message", "error")

@@ -1,0 +1,126 @@
+"""The runner's verdict, lanes and resumption, tested with small tables in a temporary repository."""
+
+import fcntl
+import re
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tools.runner.command import main
+from tools.runner.step import Step
+
+pytestmark = pytest.mark.slow
+
+PYTEST = 'PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 python -m pytest -q -p pytest_timeout --junitxml="$JUNIT"'
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch, capsys):
+    """A function that runs steps, and returns the exit status and the output."""
+    monkeypatch.chdir(tmp_path)
+    subprocess.run(["git", "init", "-q"], check=True)
+    Path(".gitignore").write_text(".cache\n*.out\n")
+    handlers = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)}
+
+    def run_steps(*steps, arguments=()):
+        return main(steps, [steps[0].suite, *arguments]), capsys.readouterr().out
+
+    yield run_steps
+    for number, handler in handlers.items():
+        signal.signal(number, handler)
+
+
+def counting_step(name, command="true"):
+    return Step(name, "full", f"echo {name} >> runs.out; {command}", serial=True)
+
+
+def read_runs():
+    return Path("runs.out").read_text().split()
+
+
+def test_a_failing_step_fails_the_run_and_its_log_is_printed(run):
+    status, output = run(Step("bad", "ci", "echo $((6 * 7))nd; exit 3"), Step("good", "ci", "echo $((7 * 7))th"))
+    assert status == 1
+    assert "42nd" in output
+    assert "49th" not in output
+    assert Path(".cache/steps/ci/good.log").read_text() == "49th\n"
+    assert output.endswith("\n1 passed, 1 failed\n")
+
+
+def test_a_hanging_step_fails_and_its_process_group_is_killed(run):
+    status, output = run(Step("hang", "ci", "trap '' INT; flock lock.out sleep 6000 & wait", timeout_seconds=1))
+    assert status == 1
+    assert re.search(r"hang +failed .* timed out after 1 s", output)
+    with open("lock.out") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # Blocks while a descendant of the step lives.
+
+
+def test_a_step_that_exits_cleanly_after_its_timeout_fails(run):
+    assert run(Step("hang", "ci", "trap 'exit 0' INT; sleep 6000", timeout_seconds=0.5))[0] == 1
+
+
+def test_a_hanging_pytest_test_fails_the_run(run):
+    Path("test_hang.py").write_text("import time\ndef test_hang(): time.sleep(6000)")
+    status, output = run(Step("tests", "ci", f"{PYTEST} --timeout=0.2"))
+    assert status == 1
+    assert "FAILED test_hang.py::test_hang - Failed: Timeout" in output
+
+
+def test_the_table_counts_skipped_tests_by_reason(run):
+    Path("test_a.py").write_text("import pytest\ndef test_a(): pytest.skip('no disk')\ntest_b = test_a")
+    Path("test_b.py").write_text("import pytest\npytest.skip('no driver', allow_module_level=True)")
+    status, output = run(Step("tests", "ci", PYTEST))
+    assert status == 0
+    assert re.search(r"skipped +2  no disk\n +skipped +1  no driver\n", output)
+
+
+@pytest.mark.parametrize(("suite", "status", "row"), [("full", 0, "not run .* no tool"), ("ci", 1, "failed")])
+def test_a_step_that_cannot_run_fails_only_in_ci(run, suite, status, row):
+    actual_status, output = run(Step("tool", suite, "echo no tool; exit 77"))
+    assert actual_status == status
+    assert re.search(f"tool +{row}", output)
+
+
+def test_an_interrupted_run_resumes_with_the_steps_that_did_not_pass(run):
+    interrupt_once = "[ -e once.out ] || { touch once.out; kill -TERM $PPID; sleep 6000; }"
+    steps = [counting_step("a"), counting_step("b", "[ -e once.out ]"), counting_step("c", interrupt_once)]
+    status, output = run(*steps, counting_step("d"))
+    assert status == 130
+    assert re.search(r"\nc +not run .* interrupted\nd +not run .* interrupted\n", output)
+    status, output = run(*steps, counting_step("d"))
+    assert status == 0
+    assert output.endswith("\n4 passed, 0 failed\n")
+    assert read_runs() == ["a", "b", "c", "b", "c", "d"]
+
+
+def test_a_passed_step_runs_again_only_after_a_change_or_with_restart(run):
+    step = counting_step("a")
+    run(step)
+    run(step)
+    assert len(read_runs()) == 1
+    Path("source.py").write_text("changed = True")
+    run(step)
+    assert len(read_runs()) == 2
+    run(step, arguments=["--restart"])
+    assert len(read_runs()) == 3
+
+
+def test_names_select_steps_and_an_unknown_name_is_an_error(run):
+    steps = [counting_step(name) for name in ("slow-a", "slower", "slow-b")]
+    run(*steps, arguments=["slow"])
+    assert read_runs() == ["slow-a", "slow-b"]
+    with pytest.raises(SystemExit, match="2"):
+        run(*steps, arguments=["slow", "fast"])
+
+
+def test_two_steps_run_side_by_side(run):
+    subprocess.run(["mkfifo", "pipe.out"], check=True)
+    writer = Step("writer", "ci", "echo > pipe.out", serial=True, timeout_seconds=30)
+    assert run(writer, Step("reader", "ci", "cat pipe.out", timeout_seconds=30))[0] == 0
+
+
+def test_serial_steps_never_overlap(run):
+    steps = [Step(name, "ci", "flock --nonblock lock.out sleep 0.1", serial=True) for name in "abc"]
+    assert run(*steps)[0] == 0

@@ -1,0 +1,35 @@
+"""The table of steps names only things that exist, and leaves no test out."""
+
+import re
+from pathlib import Path
+
+from tools.runner.table import STEPS, Part, split_tests
+
+ROOT = Path(__file__).parents[2]
+COMMANDS = "\n".join(step.command for step in STEPS)
+
+
+def test_step_names_are_unique():
+    assert len({step.name for step in STEPS}) == len(STEPS)
+
+
+def test_every_path_module_and_planted_bug_exists():
+    paths = re.findall(r"\b(?:tests|tools|examples)/[\w/.]+", COMMANDS)
+    paths += [module.replace(".", "/") for module in re.findall(r"\btests\.[\w.]+", COMMANDS)]
+    for explorer, patches in re.findall(r"(\w+) --only (.*)", COMMANDS):
+        paths += [f"tests/{explorer}/mutants/{patch}.patch" for patch in patches.split()]
+    assert [path for path in paths if not (ROOT / path).exists() and not (ROOT / f"{path}.py").exists()] == []
+
+
+def test_a_test_belongs_to_the_part_with_the_most_specific_path():
+    parts = Part("a", "ci", "a"), Part("b", "full", "a/test_b.py"), Part("other", "ci", ".")
+    assert [step.command for step in split_tests("slow", "pytest", *parts)] == [
+        "pytest tests/a --ignore=tests/a/test_b.py",
+        "pytest tests/a/test_b.py",
+        "pytest tests --ignore=tests/a --ignore=tests/a/test_b.py",
+    ]
+
+
+def test_new_test_files_run_in_ci():
+    catch_all_steps = {step.name for step in STEPS if step.suite == "ci" and " tests --ignore" in step.command}
+    assert catch_all_steps == {"slow-other", "e2e-other"}

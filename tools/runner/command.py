@@ -1,0 +1,75 @@
+"""The command line of the runner."""
+
+from __future__ import annotations
+
+import argparse
+import signal
+import threading
+from collections.abc import Sequence
+from pathlib import Path
+
+from tools.runner.execution import Executor
+from tools.runner.report import format_row, format_table
+from tools.runner.state import hash_working_tree, load_results, save_results
+from tools.runner.step import Result, Step
+
+OUTPUT = Path(".cache/steps")
+"""The directory of logs, JUnit reports and stored results, relative to the working tree."""
+
+
+def main(table: Sequence[Step], arguments: Sequence[str]) -> int:
+    """Run steps in the current directory. The exit status is 1 if a step failed, and 130 after an interruption."""
+    options = _parse_arguments(table, arguments)
+    if options.names:
+        steps = [step for step in table if any(_matches_name(step, name) for name in options.names)]
+    else:
+        steps = [step for step in table if step.suite == options.suite]
+    if options.list:
+        for step in steps:
+            print(f"{step.name:<24} {step.suite:<5} {step.command}")
+        return 0
+    executor = Executor(Path.cwd(), OUTPUT.resolve() / options.suite, threading.Event())
+    for signal_number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(signal_number, lambda *_: executor.interrupted.set())
+    results = _run_pending_steps(executor, steps, restart=options.restart)
+    failed_steps = [step for step in steps if results[step.name].outcome == "failed"]
+    for step in failed_steps:
+        print(f"\n== {step.name} failed: {step.command}\n{executor.log_path(step).read_text(errors='replace')}")
+    print(f"\n{format_table(results)}")
+    return 130 if executor.interrupted.is_set() else int(bool(failed_steps))
+
+
+def _parse_arguments(table: Sequence[Step], arguments: Sequence[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m tools.runner", description="Run a suite of steps on two cores.")
+    parser.add_argument("suite", choices=["ci", "full"])
+    parser.add_argument("names", nargs="*", help="run only these steps, of either suite; `slow` selects all `slow-*`")
+    parser.add_argument("--list", action="store_true", help="print the steps without running them")
+    parser.add_argument("--restart", action="store_true", help="also run the steps that passed on this working tree")
+    options = parser.parse_intermixed_args(arguments)
+    for name in options.names:
+        if not any(_matches_name(step, name) for step in table):
+            parser.error(f"no step is named {name!r}; --list prints the steps")
+    return options
+
+
+def _matches_name(step: Step, name: str) -> bool:
+    return f"{step.name}-".startswith(f"{name}-")
+
+
+def _run_pending_steps(executor: Executor, steps: Sequence[Step], *, restart: bool) -> dict[str, Result]:
+    """Run the steps that have not yet passed on this working tree, and return a result for every step."""
+    executor.output.mkdir(parents=True, exist_ok=True)
+    state_path, tree_hash = executor.output / "state.json", hash_working_tree(executor.root)
+    results = load_results(state_path, tree_hash)
+    pending = [step for step in steps if restart or step.name not in results]
+    results.update({step.name: Result("not run", reason="interrupted") for step in pending})
+    print(f"Logs are in {executor.output}")
+    print(f"{len(pending)} steps to run, {len(steps) - len(pending)} passed earlier", flush=True)
+
+    def record_result(step: Step, result: Result) -> None:
+        results[step.name] = result
+        save_results(state_path, tree_hash, results)
+        print(format_row(step.name, result), flush=True)
+
+    executor.run_steps(pending, record_result)
+    return {step.name: results[step.name] for step in steps}

@@ -1,0 +1,120 @@
+"""Runs steps in two lanes, one for each core."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections import Counter, deque
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from xml.etree import ElementTree
+
+from tools.runner.step import TIMEOUT_SECONDS, Outcome, Result, Step
+
+CANNOT_RUN_STATUS = 77
+POLL_SECONDS = 0.05
+GRACE_SECONDS = 60.0
+"""The longest time between SIGINT and SIGKILL. pytest uses this time to stop its clusters and containers."""
+
+
+@dataclass(frozen=True, slots=True)
+class Executor:
+    """Runs steps in the directory ``root`` until ``interrupted`` is set. Logs and JUnit reports go to ``output``."""
+
+    root: Path
+    output: Path
+    interrupted: threading.Event
+
+    def run_steps(self, steps: Sequence[Step], on_result: Callable[[Step, Result], None]) -> None:
+        """Run the serial steps in the first lane, and the other steps in whichever lane is free."""
+        serial = deque(step for step in steps if step.serial)
+        parallel = deque(step for step in steps if not step.serial)
+        lock = threading.Lock()
+
+        def run_lane(*queues: deque[Step]) -> None:
+            while not self.interrupted.is_set():
+                with lock:
+                    step = next((queue.popleft() for queue in queues if queue), None)
+                if step is None:
+                    return
+                result = self._run_step(step)
+                with lock:
+                    on_result(step, result)
+
+        with ThreadPoolExecutor(2) as pool:
+            for lane in [pool.submit(run_lane, serial, parallel), pool.submit(run_lane, parallel)]:
+                lane.result()
+
+    def log_path(self, step: Step) -> Path:
+        return self.output / f"{step.name}.log"
+
+    def _run_step(self, step: Step) -> Result:
+        junit = self.output / f"{step.name}.xml"
+        junit.unlink(missing_ok=True)
+        path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+        start = time.monotonic()
+        with self.log_path(step).open("wb") as log:
+            process = subprocess.Popen(
+                ["bash", "-c", step.command],
+                cwd=self.root,
+                env={**os.environ, "PATH": path, "JUNIT": str(junit), "PYTHONUNBUFFERED": "1"},
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=subprocess.STDOUT,
+                start_new_session=True,
+            )
+        timeout_seconds = step.timeout_seconds or TIMEOUT_SECONDS[step.suite]
+        try:
+            outcome, reason = self._wait_for_outcome(step, process, timeout_seconds)
+        finally:
+            _kill_process_group(process, min(GRACE_SECONDS, timeout_seconds))
+        return Result(outcome, time.monotonic() - start, reason, *_read_junit(junit))
+
+    def _wait_for_outcome(
+        self, step: Step, process: subprocess.Popen[bytes], timeout_seconds: float
+    ) -> tuple[Outcome, str]:
+        deadline = time.monotonic() + timeout_seconds
+        while (status := process.poll()) is None:
+            if time.monotonic() > deadline:
+                return "failed", f"timed out after {timeout_seconds:g} s"
+            if self.interrupted.wait(POLL_SECONDS):
+                return "not run", "interrupted"
+        if status == 0:
+            return "passed", ""
+        if status == CANNOT_RUN_STATUS and step.suite != "ci":
+            return "not run", self.log_path(step).read_text(errors="replace").strip().rpartition("\n")[2]
+        return "failed", f"exit status {status}"
+
+
+def _kill_process_group(process: subprocess.Popen[bytes], grace_seconds: float) -> None:
+    """Interrupt the process if it still runs, then kill whatever remains of its group."""
+    with suppress(ProcessLookupError, subprocess.TimeoutExpired):
+        if process.poll() is None:
+            os.killpg(process.pid, signal.SIGINT)
+            process.wait(grace_seconds)
+    with suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGKILL)
+    process.wait()
+
+
+def _read_junit(path: Path) -> tuple[int, dict[str, int]]:
+    """Return the number of tests in a JUnit report, and the number of skipped tests by reason."""
+    try:
+        report = ElementTree.parse(path)
+    except (FileNotFoundError, ElementTree.ParseError):  # The step is not pytest, or pytest was killed.
+        return 0, {}
+    reasons = (_read_skip_reason(skip) for skip in report.iter("skipped") if skip.get("type") != "pytest.xfail")
+    return len(report.findall(".//testcase")), dict(Counter(reasons))
+
+
+def _read_skip_reason(skip: ElementTree.Element) -> str:
+    if skip.get("type") is None:  # For a skipped module, the text is the tuple (path, line, "Skipped: reason").
+        return (skip.text or "").partition("Skipped: ")[2][:-2]
+    return skip.get("message", "")

@@ -1,0 +1,40 @@
+"""A step is one command with a timeout. Running a step yields a result."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Literal
+
+Suite = Literal["ci", "full"]
+Outcome = Literal["passed", "failed", "not run"]
+
+TIMEOUT_SECONDS: dict[Suite, float] = {"ci": 1200, "full": 7200}
+"""The default timeout of a step: several times the duration of the longest step of the suite."""
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """A shell command that passes if it exits with status 0 before its timeout.
+
+    The command finds the runner's ``python`` first on the PATH, and may write a JUnit report to the file ``$JUNIT``.
+    Exit status 77 means that the step cannot run on this machine; the last line of the output is the reason.
+    """
+
+    name: str
+    suite: Suite
+    command: str
+    serial: bool = False
+    """Serial steps run one after another: they change the machine's network or Docker, or cannot share the machine."""
+    timeout_seconds: float | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    """The outcome of a step. ``reason`` says why the step failed or did not run."""
+
+    outcome: Outcome
+    seconds: float = 0.0
+    reason: str = ""
+    test_count: int = 0
+    skips: dict[str, int] = field(default_factory=dict)
+    """The number of tests that pytest skipped, by reason."""

@@ -1,0 +1,146 @@
+"""All steps. ``.ci/run`` runs the suite ``ci``, about 25 minutes on two cores; ``make test-full`` runs ``full``.
+
+To move a step to the other suite, change its second column. Steps start in the order of the table.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import PurePath
+
+from tools.runner.step import Step, Suite
+
+PYTEST = 'python -m pytest -q --junitxml="$JUNIT"'
+EXAMPLES = (
+    f"{PYTEST} -m '' -p tests.timeouts -p no:hypothesispytest"
+    " -W ignore::ResourceWarning -W ignore::pytest.PytestUnraisableExceptionWarning"
+)
+MUTANTS = "python -m tests.mutants --jobs 1"
+
+
+@dataclass(frozen=True, slots=True)
+class Part:
+    """The files and folders below ``tests/`` that form one step. ``paths`` is separated by spaces."""
+
+    name: str
+    suite: Suite
+    paths: str
+    serial: bool = False
+
+
+def split_tests(prefix: str, command: str, *parts: Part, serial: bool = False) -> list[Step]:
+    """Split a pytest command into one step for each part.
+
+    A test belongs to the part with the most specific path. A part with the path ``.`` therefore runs every test that
+    no other part names, new files included.
+    """
+    paths_by_part = {part: [PurePath("tests", path) for path in part.paths.split()] for part in parts}
+    all_paths = [path for paths in paths_by_part.values() for path in paths]
+    steps = []
+    for part, paths in paths_by_part.items():
+        ignored = [f"--ignore={path}" for path in all_paths if any(parent in paths for parent in path.parents)]
+        part_command = " ".join([command, *map(str, paths), *ignored])
+        steps.append(Step(f"{prefix}-{part.name}", part.suite, part_command, serial or part.serial))
+    return steps
+
+
+STEPS = [
+    Step("unit", "ci", PYTEST),
+    Step("check", "ci", "make check"),
+    Step("examples", "ci", f"{EXAMPLES} examples"),
+    *split_tests(
+        "e2e",
+        f"{PYTEST} -m e2e",
+        Part("kubectl", "ci", "e2e/test_kubectl.py e2e/test_helm.py e2e/test_charts.py"),
+        Part("runtimes", "ci", "kubelet e2e/test_pod_fields.py e2e/test_node_life.py"),
+        Part("ui", "ci", "e2e/test_ui.py"),
+        Part("other", "ci", "."),
+        Part("members", "full", "e2e/test_members.py e2e/test_etcd_store.py e2e/test_placement.py"),
+        Part("faults", "full", "e2e/test_kill.py e2e/test_docker_faults.py e2e/test_full_disk.py"),
+        Part("network", "full", "e2e/test_dual_stack.py e2e/test_neighbours.py e2e/test_load.py"),
+        serial=True,
+    ),
+    *split_tests(
+        "slow",
+        f"{PYTEST} -m 'slow and not e2e and not prove'",
+        Part("node", "ci", "cli daemon embedding kubelet proxy routing", serial=True),
+        Part("cluster", "ci", "cluster"),
+        Part("actors", "ci", "actors"),
+        Part("store", "ci", "store raft powercut"),
+        Part("other", "ci", "."),
+        Part("chaos", "full", "cluster/test_chaos.py cluster/test_chaos_real.py"),
+        Part("placement", "full", "cluster/test_placement.py", serial=True),
+        Part("day", "full", "cluster/test_day.py"),
+        Part("replay", "full", "cluster/test_determinism.py cluster/test_replay.py"),
+        Part("forks", "full", "testing/test_fork_outcomes.py"),
+    ),
+    # Explorers: the full suite continues with the seeds after those of CI.
+    Step("explore-cluster", "ci", "python -m tests.cluster.explore --seeds 60"),
+    Step("explore-store", "ci", "python -m tests.store.explore --seeds 1000"),
+    Step("explore-actors", "ci", "python -m tests.actors.explore --seeds 1000"),
+    Step("explore-nodes", "ci", "python -m tests.nodes.explore --seeds 100"),
+    Step("explore-powercut", "ci", "python -m tests.powercut.explore --seeds 1000"),
+    Step("explore-fuzz", "ci", "python -m tests.powercut.fuzz --seeds 4000"),
+    Step("explore-kills", "ci", "python -m tests.powercut.kill --kills 30"),
+    Step("explore-members", "ci", "python -m tests.store.members --runs 3"),
+    Step("explore-repeat", "ci", "python -m tests.actors.repeat --runs 2 --jobs 1"),
+    Step("more-cluster", "full", "python -m tests.cluster.explore --first 60 --seeds 540"),
+    Step("more-store", "full", "python -m tests.store.explore --first 1000 --seeds 9000"),
+    Step("more-actors", "full", "python -m tests.actors.explore --first 1000 --seeds 9000"),
+    Step("more-nodes", "full", "python -m tests.nodes.explore --first 100 --seeds 900"),
+    Step("more-powercut", "full", "python -m tests.powercut.explore --first 1000 --seeds 24000"),
+    Step("more-fuzz", "full", "python -m tests.powercut.fuzz --first 4000 --seeds 96000"),
+    Step("more-kills", "full", "python -m tests.powercut.kill --seed 1 --kills 300"),
+    Step("more-members", "full", "python -m tests.store.members --runs 20", serial=True),
+    Step("more-repeat", "full", "python -m tests.actors.repeat --first 2 --runs 20 --jobs 1"),
+    # Planted bugs: a few for each explorer in CI, and all in the full suite.
+    Step("mutants-cluster", "ci", f"{MUTANTS} cluster --only endpoints_always_ready surge_one_too_many"),
+    Step("mutants-store", "ci", f"{MUTANTS} store --only log_tail_lost no_up_to_date_check reply_before_fsync"),
+    Step("mutants-actors", "ci", f"{MUTANTS} actors --only late_reply_delivered stop_order"),
+    Step("mutants-nodes", "ci", f"{MUTANTS} nodes --only answers_are_mixed_up dialled_once"),
+    Step("mutants-powercut", "ci", f"{MUTANTS} powercut --only marked_before_durable synchronous_normal"),
+    *(
+        Step(f"all-mutants-{explorer}", "full", f"{MUTANTS} {explorer}")
+        for explorer in ("cluster", "store", "actors", "nodes", "powercut")
+    ),
+    # Other versions of runtimes, tools and Python.
+    *split_tests(
+        "cri",
+        f"E2E_RUNTIMES=cri {PYTEST} -m e2e -k cri",
+        Part("kubectl", "full", "e2e/test_kubectl.py e2e/test_helm.py"),
+        Part("other", "full", "e2e"),
+        serial=True,
+    ),
+    Step("tools-kubectl", "full", f"E2E_KUBECTLS=kubectl-1.34 {PYTEST} -m e2e tests/e2e/test_kubectl.py", serial=True),
+    Step("tools-helm", "full", f"E2E_HELMS=helm-4 {PYTEST} -m e2e tests/e2e/test_helm.py", serial=True),
+    *(
+        Step(f"python-{version}", "full", f"python tools/test_pythons.py {version}")
+        for version in ("3.11", "3.12", "3.13")
+    ),
+    Step("clients", "full", "sh tests/clients/run.sh"),
+    Step(
+        "postgres",
+        "full",
+        f"python -m pip install -q 'asyncpg>=0.30,<1' && {PYTEST} -m '' tests/actors/durable/test_postgres.py",
+    ),
+    # Long runs.
+    *split_tests(
+        "prove",
+        f"{PYTEST} -m 'prove and not e2e'",
+        Part("machines", "full", "e2e/test_machines.py", serial=True),
+        Part("traffic", "full", "e2e/test_traffic.py e2e/test_neighbours.py", serial=True),
+        Part("faults", "full", "e2e/test_faults.py e2e/test_docker_faults.py", serial=True),
+        Part("cluster", "full", "cluster", serial=True),
+        Part("preemption", "full", "scheduler/test_preemption.py"),
+        Part("scheduler", "full", "scheduler"),
+        Part("forks", "full", "testing/test_fork_outcomes.py"),
+        Part("other", "full", ".", serial=True),
+    ),
+    Step(
+        "prove-history", "full", f"PODIUM_MOMENTS=1000 PODIUM_SECONDS=3600 {PYTEST} --timeout=3600 tests/store/archive"
+    ),
+    Step("week", "full", f"{EXAMPLES} -x --keep-duplicates $(yes examples/operators/test_tokens.py | head -n 100)"),
+    Step("starts", "full", "python -m tests.cli.starts --runs 1000", serial=True),
+    Step("kill-machines", "full", "python -m tests.actors.machines --seconds 600", serial=True),
+    Step("endurance", "full", "python -m tests.oracle.generated.endurance --seed 1 --requests 100000"),
+]
