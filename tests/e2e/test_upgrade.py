@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import itertools
 import os
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -63,6 +64,14 @@ def find_source_tree(member_dir):
     """The source tree of a running member."""
     variables = Path(f"/proc/{read_record(member_dir).pid}/environ").read_text().split("\0")
     return Path(dict(variable.split("=", 1) for variable in variables if "=" in variable)["PYTHONPATH"])
+
+
+def kill_members(data_dir):
+    """Kill the members of this test's group. ``podium down`` misses a member that has never become ready."""
+    for command_file in Path("/proc").glob("[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):
+            if f'"dataDir": "{data_dir}/member-'.encode() in command_file.read_bytes():
+                os.kill(int(command_file.parent.name), signal.SIGKILL)
 
 
 class Writer:
@@ -135,7 +144,7 @@ async def test_a_rolling_upgrade_of_three_members_loses_no_acknowledged_write(re
             stored = await writer.read_config_maps()
             assert {name: stored.get(name) for name in acknowledged} == acknowledged
     finally:
-        await run_podium(CURRENT_TREE, "down", "--data-dir", data_dir)
+        kill_members(data_dir)
 
 
 JOBS_PROGRAM = """
